@@ -154,10 +154,12 @@ class Browser:
         return job
 
 
-class Imports(unittest.TestCase):
+class Workspace(unittest.TestCase):
+    """Gives each test an empty workspace."""
+
     @classmethod
     def setUpClass(cls) -> None:
-        cls.node = Node("--set", "outbound.private=true")
+        cls.node = Node("--set", "outbound.private=true", "--set", "actors.api_rate_factor=0")
         cls.addClassCleanup(cls.node.close)
 
     def setUp(self) -> None:
@@ -213,6 +215,8 @@ class Imports(unittest.TestCase):
         added = {kind: count["new"] for kind, count in summary.items() if kind not in ("skipped", "lines read")}
         self.assertEqual(added, dict.fromkeys(added, 0))
 
+
+class Imports(Workspace):
     def test_everything_arrives_in_any_order_and_once(self) -> None:
         lines = FULL[::-1]
         export = self.pack({"import.jsonl": jsonl(lines), **FILES})
@@ -320,25 +324,28 @@ class Imports(unittest.TestCase):
         random.Random(1).shuffle(posts)
         self.assertEqual(self.run_import(BASE + posts)["messages"], {"new": 0, "known": 1102})
 
-    def test_a_later_export_adds_only_what_is_new(self) -> None:
-        first = [post("ann", text, 0, reactions=liked("ann")) for text in ("deleted", "typo", "kept")]
+    def test_a_later_export_finds_the_messages_of_one_millisecond(self) -> None:
+        authors = {"deleted": "cy", "typo": "ann", "kept": "ann"}
+        first = [user("cy"), *(post(author, text, 0, reactions=liked("ann")) for text, author in authors.items())]
         self.run_import(BASE + first)
         later = [
             *BASE,
+            user("cy"),
             post("bob", "same millisecond", 0),
             post("ann", "kept", 0, reactions=liked("ann", "bob"), replies=[said("bob", "reply", 7000)]),
             post("ann", "typo", 0, edit_at=START_MS + 1),
         ]
         summary = self.run_import(later)
-        self.assertEqual((summary["messages"], summary["skipped"]), ({"new": 2, "known": 2}, {}))
+        gone = {"deletions: the message is gone at the source, and stays here": 1}
+        self.assertEqual((summary["messages"], summary["skipped"]), ({"new": 2, "known": 2}, gone))
         self.assert_nothing_new(self.run_import(later))
         later[-1]["post"]["message"] = "corrected"
-        self.assert_nothing_new(self.run_import(later))
+        self.assertEqual(self.run_import(later)["edits"]["new"], 1)
         shown = [
             (item["text"], item.get("reply_count", 0), sum(given["count"] for given in item.get("reactions", [])))
             for item in self.history()
         ]
-        self.assertEqual(shown, [("deleted", 0, 1), ("typo", 0, 1), ("kept", 1, 2), ("same millisecond", 0, 0)])
+        self.assertEqual(shown, [("deleted", 0, 1), ("corrected", 0, 1), ("kept", 1, 2), ("same millisecond", 0, 0)])
 
     def test_renames_neither_double_nor_expose_history(self) -> None:
         before = [channel("board", "P"), channel("quiet", "P", header="soon"), user("ann", "board", "quiet")]
@@ -378,7 +385,8 @@ class Imports(unittest.TestCase):
         self.run_import(export("board", 1000, "ann"))
         self.run_import(export("staff", 2000, "ann", "bob"))
         self.assertEqual([self.texts(name, "bob") for name in self.conversations("bob")], [["Welcome", "in staff"]])
-        self.assertIn("into a new workspace", str(self.run_import(export("staff", 2000, "ann"))["skipped"]))
+        self.assertEqual(self.run_import(export("staff", 2000, "ann"))["departures"]["new"], 1)
+        self.assertEqual(self.conversations("bob"), {})
 
     def test_an_erased_person_does_not_return_with_another_address(self) -> None:
         self.run_import([*BASE, post("bob", "erase this", 0)])

@@ -1,5 +1,5 @@
 //! Imports and exports Slack's ZIP format in batches. The process that has the file (`waggle admin import`) sends one
-//! request per batch. Requests are idempotent: existing data stays unchanged.
+//! request per batch. Requests are idempotent: a repeated one changes nothing.
 //!
 //! Archive content is untrusted. Entries that cannot be imported are counted by reason, and the import continues.
 
@@ -7,7 +7,11 @@ pub mod commands;
 pub mod confined;
 pub mod contents;
 mod conversations;
+#[doc(hidden)]
+pub mod departures;
 mod destinations;
+mod direct;
+mod edits;
 mod export;
 mod files;
 #[doc(hidden)]
@@ -21,6 +25,12 @@ mod messages;
 pub mod placement;
 #[doc(hidden)]
 pub mod results;
+mod settle;
+#[doc(hidden)]
+pub mod sources;
+mod standing;
+#[doc(hidden)]
+pub mod stored;
 pub mod unrecovered;
 mod users;
 

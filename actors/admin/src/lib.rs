@@ -44,7 +44,10 @@ pub use archive::{
     convert_archive_message, unrecovered as archive_unrecovered,
 };
 #[doc(hidden)]
-pub use archive::{images as archive_images, placement as archive_placement, results as archive_results};
+pub use archive::{
+    departures as archive_departures, images as archive_images, placement as archive_placement,
+    results as archive_results, sources as archive_sources, stored as archive_stored,
+};
 pub use bootstrap::{Bootstrap, bootstrap};
 pub use find::{log, workspace};
 
@@ -89,10 +92,15 @@ static TABLES: &[&[Definition<Context>]] = &[
     archive::commands::COMMANDS,
     archive::commands::CHECKS,
     archive::contents::COMMANDS,
+    archive::departures::COMMANDS,
+    archive::departures::CHECKS,
     archive::images::COMMANDS,
     archive::images::CHECKS,
     archive::jobs::COMMANDS,
     archive::placement::COMMANDS,
+    archive::sources::COMMANDS,
+    archive::sources::CHECKS,
+    archive::stored::COMMANDS,
     archive::unrecovered::COMMANDS,
     storage::COMMANDS,
 ];

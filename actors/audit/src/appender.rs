@@ -87,7 +87,9 @@ impl Write {
         views.push(ViewWrite::Message(row.clone()));
         match self.replaces {
             None => (Body::Posted(Posted { content, ..Posted::default() }), row),
-            Some(_) => (Body::Edited(Edited { target_us: row.us, content, unfurled: false }), row),
+            Some(_) => {
+                (Body::Edited(Edited { target_us: row.us, content, unfurled: false, edited_us: 0 }), row)
+            }
         }
     }
 }

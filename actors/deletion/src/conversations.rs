@@ -4,10 +4,11 @@ use crate::messages::Messages;
 use crate::{StepResult, Subject, Task, homes, logs};
 use actors_context::Context;
 use actors_context::removals::Removals;
+use actors_model::archive::earlier_direct;
 use actors_model::command::Operation;
 use actors_model::item_table::CONVERSATION_KINDS;
 use actors_store::{LogId, thread_items};
-use proto::id::{self, ConversationId, UserId};
+use proto::id::{self, ConversationId, UserId, WorkspaceId};
 use proto::v1::event::Body;
 use proto::v1::{ConversationKind, ConversationRow, Event, ItemKind, ItemRow};
 use std::collections::BTreeSet;
@@ -16,6 +17,16 @@ use std::collections::BTreeSet;
 const BUCKETS_KEPT: usize = 2;
 /// The start of the id of an agent's item that belongs to no thread.
 const WHOLE_CONVERSATION: &str = "0:";
+
+/// Returns whether this is a person's conversation with themselves, or its imported history.
+fn is_only_of(
+    workspace: &WorkspaceId,
+    user: &UserId,
+    (channel, row): (&ConversationId, &ConversationRow),
+) -> bool {
+    let own = id::direct(workspace, std::slice::from_ref(user));
+    *channel == own || (row.kind() == ConversationKind::Mpim && *channel == earlier_direct(&own))
+}
 
 impl Task<'_> {
     /// Removes what one conversation holds of an erased person or a deleted workspace.
@@ -28,9 +39,7 @@ impl Task<'_> {
         let log = Context::conversation(self.workspace, channel);
         match self.subject {
             // Nobody else can read a person's conversation with themselves, and it has their reminders.
-            Subject::User { user, messages, .. }
-                if *channel != id::direct(self.workspace, std::slice::from_ref(user)) =>
-            {
+            Subject::User { user, messages, .. } if !is_only_of(self.workspace, user, (channel, row)) => {
                 let is_channel = matches!(row.kind(), ConversationKind::Public | ConversationKind::Private);
                 if is_channel && !row.deleted && context.store.member(&log, user).await?.is_some() {
                     remove_one(context, &log, Operation::Kick { user: user.clone() }).await?;

@@ -255,6 +255,7 @@ pub fn parking_key_for(verb: &Operation) -> Option<Micros> {
         Operation::Import { what, .. } => match &**what {
             Body::Posted(_) => Some(IMPORT_PARKING_KEY),
             Body::Reacted(reacted) => Some(reacted.target_us),
+            Body::Edited(edited) => Some(edited.target_us),
             Body::Deleted(deleted) => Some(deleted.target_us),
             Body::ItemDropped(dropped) => parse_share_id(&dropped.id).map(|(_, us)| us),
             _ => None,

@@ -8,6 +8,7 @@ pub mod ids;
 pub mod order;
 
 use proto::code;
+use proto::id::ConversationId;
 use proto::ts::{self, Micros};
 use proto::v1::ConversationKind;
 use serde_json::Value;
@@ -23,6 +24,13 @@ pub const DESTINATION_PREFIX: &str = "import:";
 pub const DIRECT_DESTINATION_PREFIX: &str = "import:direct:";
 /// Extends an id in an administrator's archive that could be that of a direct conversation here.
 pub const RESERVED_ID_SUFFIX: &str = "K";
+
+/// Returns the id of the group conversation that holds the imported history of a direct conversation which was already
+/// open here.
+pub fn earlier_direct(direct: &ConversationId) -> ConversationId {
+    let id = format!("G{}H", &direct.as_str()[1..]);
+    ConversationId::parse(&id).unwrap_or_else(|_| direct.clone())
+}
 
 /// One of the four lists of conversations at the root.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -20,7 +20,7 @@ pub use export::{ExportOptions, export, export_with};
 pub use import::{ImportOptions, check_import, import, import_with, import_with_files};
 pub use scan::scan;
 
-use actors_admin::archive_results::ImportCounts;
+use actors_admin::archive_results::{ImportCounts, Listing};
 use actors_model::archive;
 use cells_operator::client::{OperatorClientError, send_request};
 use cells_operator::{OperatorErrorKind, Request};
@@ -110,6 +110,30 @@ impl Node for AdminClient<'_> {
             _ => Err(ArchiveError::Refused(why)),
         }
     }
+}
+
+/// The rows of one page of a list, and the cursor of the next.
+type Page<Row = Value> = (Vec<Row>, Option<String>);
+
+/// Returns the rows of each page of a list, up to the first error.
+fn pages<Row>(
+    mut read: impl FnMut(Option<String>) -> Result<Page<Row>, ArchiveError>,
+) -> impl Iterator<Item = Result<Vec<Row>, ArchiveError>> {
+    let mut cursor = Some(None);
+    std::iter::from_fn(move || {
+        Some(read(cursor.take()?).map(|(rows, next)| {
+            cursor = next.map(Some);
+            rows
+        }))
+    })
+}
+
+fn page<Row: DeserializeOwned>(
+    client: &dyn Node,
+    verb: &str,
+    args: Value,
+) -> Result<Page<Row>, ArchiveError> {
+    client.ask(verb, args).map(|Listing { rows, next, .. }| (rows, next))
 }
 
 /// Returns whether a refusal is about the request's content: it has one of Slack's codes, or names a missing object.

@@ -272,7 +272,7 @@ impl ConversationFold {
         row.reply_broadcast |= after.broadcast_by_edit;
         row.content = edited.content.clone();
         if !edited.unfurled {
-            row.edited_us = event.us;
+            row.edited_us = if edited.edited_us == 0 { event.us } else { edited.edited_us };
             row.edited_by = event.sender.clone();
         }
         row.body_seqs.push(event.seq);

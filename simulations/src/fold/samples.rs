@@ -28,7 +28,7 @@ pub(super) fn post(text: &str, thread: u64, reply_broadcast: bool) -> Body {
     Body::Posted(v1::Posted { content: content(text), thread_us, reply_broadcast, ..v1::Posted::default() })
 }
 pub(super) fn edit(target: u64, text: &str) -> Body {
-    Body::Edited(v1::Edited { target_us: us(target), content: content(text), unfurled: false })
+    Body::Edited(v1::Edited { target_us: us(target), content: content(text), unfurled: false, edited_us: 0 })
 }
 pub(super) fn delete(target: u64) -> Body {
     Body::Deleted(v1::Deleted { target_us: us(target), files: Vec::new() })

@@ -144,7 +144,8 @@ fn rejects_wrong_redactions() {
     assert_eq!(fold.check_redactions(&events).unwrap_err(), "seq 11 still has deleted content");
     let mut events = conversation_events();
     let gone = Some(Content { redacted: true, ..Content::default() });
-    events[7].body = Some(Body::Edited(v1::Edited { target_us: us(2), content: gone, unfurled: false }));
+    events[7].body =
+        Some(Body::Edited(v1::Edited { target_us: us(2), content: gone, unfurled: false, edited_us: 0 }));
     assert_eq!(fold.check_redactions(&events).unwrap_err(), "seq 8 is redacted but was not deleted");
     events[1].body = Some(post("hello", 0, false));
     assert_eq!(fold.check_redactions(&events).unwrap_err(), "seq 2 still has an earlier version");

@@ -70,7 +70,7 @@ async fn a_deleted_channel_does_not_displace_a_new_one_with_its_name() -> Result
 }
 
 #[tokio::test]
-async fn access_that_ended_at_the_source_is_reported() -> Result<()> {
+async fn access_that_ended_at_the_source_ends_here_or_is_reported() -> Result<()> {
     let node = Node::start().await?;
     let mut archive = small("plan", "plan");
     archive.list("groups.json", channel("G0BOARD", "board", &[INES, OMAR]));
@@ -80,10 +80,11 @@ async fn access_that_ended_at_the_source_is_reported() -> Result<()> {
     archive
         .put("groups.json", json!([channel("G0BOARD", "board", &[INES]), channel(CHANNEL, "plan", &[INES])]));
     archive.list("board/2024-03-01.json", message(TS, INES, "secret"));
-    let report = assert_adds_nothing(&node, &archive).await?;
-    for reason in ["does not list", "still public here", "stays active here"] {
-        assert!(report["skipped"].to_string().contains(reason), "{report}");
-    }
+
+    let report = archive.import(&node, "demo").await?;
+    let changes = ["deactivations", "departures", "messages"].map(|kind| counts(&report, kind).0);
+    assert_eq!(changes, [1, 1, 1], "{report}");
+    assert!(report["skipped"].to_string().contains("still public here"), "{report}");
     Ok(())
 }
 

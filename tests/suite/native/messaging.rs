@@ -96,8 +96,12 @@ async fn replies_edits_reactions_and_deletions_are_seen_by_both_in_the_order_the
         |text, thread_us| proto::v1::Posted { content: content(text), thread_us, ..Default::default() };
     let reacted = proto::v1::Reacted { target_us: post.us, name: "wave".into() };
     let unreacted = proto::v1::Unreacted { target_us: post.us, name: "wave".into() };
-    let edited =
-        proto::v1::Edited { target_us: post.us, content: content("Good morning, Bob"), unfurled: false };
+    let edited = proto::v1::Edited {
+        target_us: post.us,
+        content: content("Good morning, Bob"),
+        unfurled: false,
+        edited_us: 0,
+    };
     let expected = [
         Body::Posted(posted("Good morning", 0)),
         Body::Posted(posted("Morning!", post.us)),

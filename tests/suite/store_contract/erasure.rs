@@ -24,7 +24,7 @@ fn make_edit(append: &mut Append, message: &MessageRow, body_seqs: &[u64]) {
         body_seqs: body_seqs.into(),
         ..message.clone()
     };
-    event.body = Some(Body::Edited(Edited { target_us: message.us, content, unfurled: false }));
+    event.body = Some(Body::Edited(Edited { target_us: message.us, content, unfurled: false, edited_us: 0 }));
     append.views.push(ViewWrite::Message(edited));
 }
 

@@ -1,7 +1,7 @@
 //! The requests of an import and of an export, which `waggle admin import` and `export` send. Their results are in
 //! Slack's formats.
 
-use super::{Mode, conversations, destinations, export, files, messages, users};
+use super::{Mode, conversations, destinations, export, files, messages, settle, users};
 use crate::command::{Arguments, Command, Definition, Effect, Right, define};
 use crate::{AdminError, arguments, define_commands};
 use actors_context::Context;
@@ -156,6 +156,9 @@ arguments! {
         /// The ids of existing users who must not get the archive's profile, even if they have none.
         #[arg(skip)]
         unchanged: Value,
+        /// Whether to deactivate imported accounts, and to make them guests, as the archive says.
+        #[arg(skip)]
+        withdraws: bool,
     }
 
     /// A conversation, without its messages.
@@ -176,6 +179,9 @@ arguments! {
         /// A second id under which later imports find the channel.
         #[arg(skip)]
         alias: Option<String>,
+        /// Whether the caller sends `archive.departures` before any message. Otherwise an unlisted member is refused.
+        #[arg(skip)]
+        sends_departures: bool,
         /// The users that a dry run would have created.
         #[arg(skip)]
         pending_users: Value,
@@ -190,6 +196,9 @@ arguments! {
         /// The messages, in Slack's format.
         #[arg(skip)]
         messages: Value,
+        /// Whether a later version replaces an imported message.
+        #[arg(skip)]
+        applies_edits: bool,
         /// The users that a dry run would have created.
         #[arg(skip)]
         pending_users: Value,
@@ -218,6 +227,9 @@ arguments! {
         /// The conversation, in Slack's format.
         #[arg(skip)]
         conversation: Value,
+        /// Whether a later archive has been imported, so that this one adds no members.
+        #[arg(skip)]
+        is_older: bool,
         /// The users that a dry run would have created.
         #[arg(skip)]
         pending_users: Value,
@@ -361,7 +373,7 @@ impl Step for Reactions {
 
 impl Settle {
     async fn apply(self, context: &Context) -> Result<Value, AdminError> {
-        conversations::finalize(context, &self).await
+        settle::finalize(context, &self).await
     }
 }
 

@@ -8,9 +8,12 @@ use super::commands::{
     Messages, Reactions, Settle, Step, Users,
 };
 use super::contents::{ListReadable, Person, PersonalItems, ReadFile};
+use super::departures::Departures;
 use super::images::{self, Image};
 use super::local_changes::LocalChanges;
 use super::placement::{DERIVED_ID_CHARS, Place};
+use super::sources::Source;
+use super::stored::{Authors, StoredMessages};
 use super::unrecovered::Unrecovered;
 use super::{export, files, items};
 use crate::command::Command;
@@ -28,6 +31,8 @@ use serde_json::{Value, json};
 
 /// The fields of an archive's user that grant a role.
 const ROLE_FIELDS: [&str; 3] = ["is_admin", "is_owner", "is_primary_owner"];
+/// The arguments with which a later archive changes what exists.
+const OPERATOR_FLAGS: [&str; 4] = ["applies_edits", "is_proof", "sends_departures", "withdraws"];
 /// The reason for leaving out a conversation.
 const CLOSED: &str = "it is private and already exists here, or it has been deleted";
 
@@ -97,9 +102,22 @@ impl Confined<'_> {
         self.run(&args).await
     }
 
-    async fn import(&self, args: Value) -> Result<Value, AdminError> {
+    async fn import(&self, mut args: Value) -> Result<Value, AdminError> {
+        for flag in OPERATOR_FLAGS {
+            args[flag] = false.into();
+        }
+
         match self.verb {
-            CheckFiles::VERB => self.run(&args).await,
+            CheckFiles::VERB | ListUsers::VERB | Source::VERB | Source::CHECK_VERB => self.run(&args).await,
+            ListMembers::VERB | Departures::VERB | Departures::CHECK_VERB | StoredMessages::VERB => {
+                self.require_open(&channel_id(&args["channel"])?).await?;
+                self.run(&args).await
+            }
+            Authors::VERB => match self.require_open(&channel_id(&args["channel"])?).await {
+                Ok(_) => self.run(&args).await,
+                Err(AdminError::Usage(_)) => Ok(json!({})),
+                Err(error) => Err(error),
+            },
             Users::VERB | Users::CHECK_VERB => self.users(args).await,
             Conversation::VERB | Conversation::CHECK_VERB => self.conversation(args).await,
             Messages::VERB

@@ -42,6 +42,16 @@ impl LocalChanges {
         Ok(Self { last_us, is_latest: false, tail: head.tail })
     }
 
+    /// Returns whether an import has created a conversation or added to it, or whether its log no longer tells.
+    pub(super) async fn has_imports(context: &Context, log: &LogId) -> Result<bool, AdminError> {
+        let first = context.store.log(log, 0, 1).await?;
+        let was_created_here = first.events.iter().any(|event| event.seq == 1 && !event.past);
+
+        Ok(!was_created_here
+            || !Self::read(context, log).await?.is_latest
+            || context.value(&Context::workspace(&log.workspace), &item_id(log)).await?.is_some())
+    }
+
     pub(super) fn exist(&self) -> bool {
         self.last_us.is_some()
     }

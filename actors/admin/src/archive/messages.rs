@@ -1,8 +1,8 @@
 //! Imports an archive's messages, with their original timestamps, and reactions into a conversation.
 
-use super::commands;
 use super::local_changes::LocalChanges;
 use super::{ImportCounts, Mode, RETRIES_MAX, UserLookup, import_command, items, message, target, time};
+use super::{commands, edits};
 use crate::AdminError;
 use actors_channel::router::back_off;
 use actors_context::Context;
@@ -42,6 +42,8 @@ pub(super) async fn import_messages(
     let mut user_lookup = UserLookup::new(context, &workspace, &args.pending_users);
     let now_us = context.host.now_us();
     let batch = items(&args.messages);
+    Box::pin(edits::apply(context, (&log, &mut user_lookup), args, mode, &mut counts)).await?;
+
     let there = existing_times(context, &log, batch).await?;
     let mut pending: Vec<ImportedMessage> = Vec::with_capacity(batch.len());
     for message in batch {

@@ -12,6 +12,8 @@ define_results! {
         new: u64,
         /// The number of entries that already existed.
         known: u64,
+        /// The number of existing messages that were replaced with a later version.
+        edited: u64,
         /// The number of skipped entries, by reason. A reason for a part of an entry has the form `part: reason`.
         skipped: BTreeMap<String, u64>,
     }
@@ -22,6 +24,12 @@ define_results! {
         counts: ImportCounts,
         /// The local id for each of the archive's ids.
         ids: BTreeMap<String, String>,
+        /// The names of the existing users who were deactivated.
+        deactivated: Vec<String>,
+        /// The same for those who stay active although the archive has them deactivated.
+        still_active: Vec<String>,
+        /// The same for those who became guests.
+        made_guests: Vec<String>,
     }
 
     /// The conversation into which an archive's conversation is imported.
@@ -32,6 +40,8 @@ define_results! {
         /// The existing channel that has the name.
         #[serde(skip_serializing_if = "Option::is_none")]
         namesake: Option<Option<String>>,
+        /// Whether it holds the history of a direct conversation that was already open here.
+        is_earlier: bool,
     }
 
     /// The outcome of a batch of files.

@@ -1,10 +1,11 @@
-//! Imports users. Each is matched by id, earlier match, email address or name, and otherwise created.
+//! Imports users. Each is matched by id, messages, earlier match, email address or name, and otherwise created.
 //!
 //! Two users of one archive are never merged. The caller first asks for the matches, and lists as `separate` the users
 //! whose match belongs to another user of the archive.
 
 use super::placement::DERIVED_ID_CHARS;
 use super::results::ImportedUsers;
+use super::standing::Standing;
 use super::{ImportCounts, Mode, execute_with_retry, import_command, items, number, text};
 use super::{commands, destinations};
 use crate::{AdminError, find};
@@ -33,6 +34,8 @@ struct ExistingUsers {
     ids: BTreeMap<String, UserId>,
     /// The matches of earlier imports, by the id in the archive.
     matched: BTreeMap<String, UserId>,
+    /// The accounts that the caller has recognised by their messages, by the id in the archive.
+    authors: BTreeMap<String, UserId>,
     emails: BTreeMap<String, UserId>,
     /// Users by name, with their email address. Users with different addresses are distinct even if their names match.
     names: BTreeMap<String, (UserId, String)>,
@@ -72,6 +75,11 @@ impl ExistingUsers {
             {
                 known.matched.insert(id.to_string(), local);
             }
+            if let Some(author) = author(wanted)
+                && context.store.user(workspace, &author).await?.is_some()
+            {
+                known.authors.insert(text(&wanted["id"], FIELD_CHARS_MAX), author);
+            }
             if let Some(alias) = alias(wanted)
                 && let Some(local) = destinations::find_user(context, workspace, &alias).await?
                 && context.store.user(workspace, &local).await?.is_some_and(|row| row.erased)
@@ -83,7 +91,7 @@ impl ExistingUsers {
     }
     fn find(&self, user: &Value) -> Option<&UserId> {
         let id = user["id"].as_str().unwrap_or_default();
-        let by_id = self.ids.get(id).or_else(|| self.matched.get(id));
+        let by_id = self.ids.get(id).or_else(|| self.authors.get(id)).or_else(|| self.matched.get(id));
         let address = email(user);
         let by_name = || {
             let may_match = user["is_stranger"] != true && !self.unlike_namesake.contains(id);
@@ -104,6 +112,11 @@ fn alias(user: &Value) -> Option<UserId> {
     UserId::parse(user["alias"].as_str().filter(|alias| alias.len() == DERIVED_ID_CHARS)?).ok()
 }
 
+/// Returns the account under which an earlier import has stored the messages of a user without an id of their own.
+fn author(user: &Value) -> Option<UserId> {
+    UserId::parse(user["author"].as_str().filter(|_| has_derived_id(user))?).ok()
+}
+
 /// Returns whether a namesake is another kind of account. A match would give one the other's private conversations.
 fn is_unlike(user: &Value, local: &UserId, row: &UserRow) -> bool {
     let differs = |flag: &str, is_set: bool| user[flag].as_bool().is_some_and(|wanted| wanted != is_set);
@@ -112,22 +125,6 @@ fn is_unlike(user: &Value, local: &UserId, row: &UserRow) -> bool {
     has_derived_id(user)
         && (differs("is_bot", !row.bot_id.is_empty())
             || (!was_imported && differs("is_restricted", Role::of(row) == Role::Guest)))
-}
-
-/// Reports the standing that an archive gives an existing user, and that an import does not apply.
-fn report_standing(user: &Value, row: &UserRow, counts: &mut ImportCounts) {
-    let is_active = user["deleted"] != true && user["is_stranger"] != true;
-    if user["deleted"] == true && !row.deactivated {
-        counts.skip("deactivations: the user is deactivated in the archive, but stays active here");
-    }
-    if !has_derived_id(user) || !is_active || row.erased {
-        return;
-    }
-    if row.deactivated {
-        counts.skip("reactivations: the user is active in the archive, but stays deactivated here");
-    } else if user["is_restricted"] == true && Role::of(row) != Role::Guest {
-        counts.skip("roles: the user is a guest in the archive, but keeps their role here");
-    }
 }
 
 /// Records the local user for each alias in a batch.
@@ -168,15 +165,14 @@ pub(super) async fn import_users(
     let batch = items(&args.users);
     let separate = items(&args.separate);
     let known = ExistingUsers::read(context, &workspace, batch).await?;
-    let mut counts = ImportCounts::default();
-    let mut ids = BTreeMap::new();
+    let mut result = ImportedUsers::default();
     for user in batch {
         let archive_id = user["id"].as_str().unwrap_or_default();
         let found = if separate.contains(&user["id"]) { known.ids.get(archive_id) } else { known.find(user) };
         if let Some(local_id) = found {
-            counts.known += 1;
+            result.counts.known += 1;
             if mode == Mode::Write
-                && !known.matched.contains_key(archive_id)
+                && known.matched.get(archive_id).is_none_or(|recorded| recorded != local_id && args.withdraws)
                 && let Some(source) = UserId::parse(archive_id).ok().filter(|id| id != local_id)
             {
                 destinations::remember(context, &workspace, &source, local_id).await?;
@@ -189,35 +185,32 @@ pub(super) async fn import_users(
                 let row = context.store.user(&workspace, local_id).await?.unwrap_or_default();
                 import_profile(context, &workspace, local_id, user, row.email).await?;
             }
-            if (user["deleted"] == true || has_derived_id(user))
-                && let Some(row) = context.store.user(&workspace, local_id).await?
-            {
-                report_standing(user, &row, &mut counts);
-            }
-            ids.insert(archive_id.to_owned(), local_id.as_str().into());
+            let standing = Standing { context, workspace: &workspace, id: local_id, entry: user, mode };
+            Box::pin(standing.compare(args, &mut result)).await?;
+            result.ids.insert(archive_id.to_owned(), local_id.as_str().into());
             continue;
         }
         let Some(id) = UserId::parse(archive_id).ok().filter(|id| SystemLog::of_user(id).is_none()) else {
-            counts.skip("invalid_user_id");
+            result.counts.skip("invalid_user_id");
             continue;
         };
         let created = match mode {
-            Mode::Write => create(context, &workspace, &id, user, &mut counts).await,
+            Mode::Write => create(context, &workspace, &id, user, &mut result.counts).await,
             Mode::Check => Ok(()),
         };
         match created {
             Ok(()) => {
-                counts.new += 1;
-                ids.insert(archive_id.to_owned(), archive_id.into());
+                result.counts.new += 1;
+                result.ids.insert(archive_id.to_owned(), archive_id.into());
             }
-            Err(Refusal::Named(why)) => counts.skip(why),
+            Err(Refusal::Named(why)) => result.counts.skip(why),
             Err(refusal) => return Err(refusal.into()),
         }
     }
     if mode == Mode::Write {
-        remember_aliases(context, &workspace, batch, &ids).await?;
+        remember_aliases(context, &workspace, batch, &result.ids).await?;
     }
-    Ok(json!(ImportedUsers { counts, ids }))
+    Ok(json!(result))
 }
 
 /// Creates a user from the archive with the same id. If another user has the email address, the new one gets none.

@@ -106,7 +106,7 @@ impl Conversation {
         row.content = edited.content.clone();
         row.reply_broadcast |= edited.content.as_ref().is_some_and(|content| content.broadcast_by_edit);
         if !edited.unfurled {
-            row.edited_us = event.us;
+            row.edited_us = if edited.edited_us == 0 { event.us } else { edited.edited_us };
             row.edited_by = event.sender.clone();
             row.body_seqs.fill(previous.seq);
         }

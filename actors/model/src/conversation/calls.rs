@@ -80,9 +80,12 @@ impl Conversation {
         blocks.iter_mut().filter(|block| is_stale(block)).for_each(|block| block["call"] = call.clone());
         content.blocks = Value::Array(blocks).to_string();
         match check_content(&content, &self.limits) {
-            Ok(()) => {
-                append_silent(Body::Edited(Edited { target_us, content: Some(content), unfurled: true }))
-            }
+            Ok(()) => append_silent(Body::Edited(Edited {
+                target_us,
+                content: Some(content),
+                unfurled: true,
+                edited_us: 0,
+            })),
             Err(refusal) => Decision::Refuse(refusal),
         }
     }

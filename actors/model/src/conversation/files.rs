@@ -178,7 +178,12 @@ impl Conversation {
         for shown in content.files.iter_mut().filter(|shown| shown.id == file) {
             shown.clone_from(new);
         }
-        append_silent(Body::Edited(Edited { target_us: us, content: Some(content), unfurled: true }))
+        append_silent(Body::Edited(Edited {
+            target_us: us,
+            content: Some(content),
+            unfurled: true,
+            edited_us: 0,
+        }))
     }
 
     /// Decides a file deletion. Only the system may send this command, after it has checked who owns the file.

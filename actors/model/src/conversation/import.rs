@@ -14,7 +14,7 @@ use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
-use proto::v1::{self, Event, ItemKept, ItemKind, Posted};
+use proto::v1::{self, Content, Edited, Event, ItemKept, ItemKind, MessageKind, Posted};
 use std::sync::Arc;
 
 /// Retry delay for an import command that arrives before its predecessor, in ms.
@@ -73,9 +73,12 @@ impl Conversation {
         let decision = match what {
             Body::Posted(posted) => self.import_message(at_us, posted),
             Body::Reacted(reacted) => self.react(command, reacted.target_us, &reacted.name, true),
-            Body::Joined(joined) => self.join(UserId::parse(&joined.user).ok().as_ref(), "", kind),
+            Body::Joined(joined) => {
+                self.join(UserId::parse(&joined.user).ok().as_ref(), &joined.inviter, kind)
+            }
+            Body::Edited(edited) => self.import_edit(command, edited),
             Body::Deleted(deleted) if is_removal => self.delete(command, deleted.target_us),
-            Body::Left(left) if is_removal => self.leave(UserId::parse(&left.user).ok().as_ref(), "", kind),
+            Body::Left(left) => self.leave(UserId::parse(&left.user).ok().as_ref(), "", kind),
             Body::ItemDropped(dropped) if is_removal && dropped.kind() == ItemKind::SharedFile => {
                 let drop = Operation::Drop { kind: ItemKind::SharedFile, id: dropped.id.clone() };
                 self.drop_file(&Command { verb: Arc::new(drop), ..command.clone() }, &dropped.id)
@@ -117,6 +120,28 @@ impl Conversation {
                 append_silent(Body::Posted(Posted { thread_us, reply_broadcast, ..posted.clone() }))
             }
         }
+    }
+
+    /// Replaces a message with a later version. It keeps its files, which may have been stored or deleted here.
+    fn import_edit(&self, command: &Command, edited: &Edited) -> Decision {
+        let row = match self.rows.find(edited.target_us) {
+            MessageLookup::Unknown => return Decision::Need(MissingRow::Message(edited.target_us)),
+            MessageLookup::Absent => return Decision::refuse(code::MESSAGE_NOT_FOUND),
+            MessageLookup::Row(row) => row,
+        };
+        if row.kind() != MessageKind::Plain || !row.imported || row.sender != command.sender_str() {
+            return Decision::refuse(code::CANT_UPDATE_MESSAGE);
+        }
+        if edited.edited_us <= row.edited_us {
+            return Decision::Nothing(Some(row));
+        }
+        if row.body_seqs.len() > self.limits.message_edits_max {
+            return Decision::refuse(code::EDIT_WINDOW_CLOSED);
+        }
+
+        let files = super::files::files(&row).cloned().collect();
+        let content = Content { files, ..edited.content.clone().unwrap_or_default() };
+        append_silent(Body::Edited(Edited { content: Some(content), unfurled: false, ..*edited }))
     }
 
     /// Returns the root of the thread that contains `us`, even if the root is a tombstone. Returns 0 if the root does

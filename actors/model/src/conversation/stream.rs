@@ -54,7 +54,12 @@ impl Conversation {
         if row.content.as_ref() == Some(&content) {
             return Decision::Nothing(Some(row));
         }
-        append_silent(Body::Edited(v1::Edited { target_us, content: Some(content), unfurled: false }))
+        append_silent(Body::Edited(v1::Edited {
+            target_us,
+            content: Some(content),
+            unfurled: false,
+            edited_us: 0,
+        }))
     }
 }
 

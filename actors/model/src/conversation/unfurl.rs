@@ -48,7 +48,12 @@ impl Conversation {
         if row.content.as_ref() == Some(&content) {
             return Decision::Nothing(Some(row));
         }
-        append_silent(Body::Edited(v1::Edited { target_us, content: Some(content), unfurled: true }))
+        append_silent(Body::Edited(v1::Edited {
+            target_us,
+            content: Some(content),
+            unfurled: true,
+            edited_us: 0,
+        }))
     }
 }
 

@@ -76,9 +76,12 @@ impl Conversation {
             }
             MessageLookup::Row(row) => match self.edited_content(&row, content) {
                 Err(refusal) => Decision::Refuse(refusal),
-                Ok(new) if row.content.as_ref() != Some(&new) => {
-                    append_silent(Body::Edited(v1::Edited { target_us, content: Some(new), unfurled: false }))
-                }
+                Ok(new) if row.content.as_ref() != Some(&new) => append_silent(Body::Edited(v1::Edited {
+                    target_us,
+                    content: Some(new),
+                    unfurled: false,
+                    edited_us: 0,
+                })),
                 Ok(_) if content.broadcast_by_edit && row.thread_us == 0 => {
                     Decision::refuse(code::CANT_BROADCAST_MESSAGE)
                 }

@@ -266,7 +266,8 @@ fn of_post(posted: &v1::Posted) -> Decision<'_> {
     major("a message", live(content.as_ref()).map_or(Action::Report("deleted"), post))
 }
 
-fn of_edit<'a>(sender: &str, v1::Edited { target_us, content, unfurled }: &'a v1::Edited) -> Decision<'a> {
+fn of_edit<'a>(sender: &str, edited: &'a v1::Edited) -> Decision<'a> {
+    let v1::Edited { target_us, content, unfurled, edited_us: _ } = edited;
     match (unfurled, live(content.as_ref())) {
         (true, _) if sender.is_empty() => SKIP,
         (true, _) => minor("a link preview", NOT_REPEATABLE),

@@ -152,7 +152,8 @@ fn an_edit_shows_the_message_before_and_after() {
         previous: Some(Arc::new(row(US, "old"))),
         parent: None,
     };
-    let body = || Body::Edited(v1::Edited { target_us: US, content: content("new"), unfurled: false });
+    let body =
+        || Body::Edited(v1::Edited { target_us: US, content: content("new"), unfurled: false, edited_us: 0 });
     let expected = json!({
         "type": "message", "subtype": "message_changed", "hidden": true, "channel": "C01",
         "ts": LATER, "event_ts": LATER,
@@ -191,7 +192,7 @@ fn redacted_events_produce_no_frames() {
     let gone = || Some(Content { redacted: true, ..Content::default() });
     let post = Body::Posted(v1::Posted { content: gone(), ..v1::Posted::default() });
     assert_eq!(frames_for(US, post, EventContext::default()), Vec::<Value>::new());
-    let edit = Body::Edited(v1::Edited { target_us: US, content: gone(), unfurled: false });
+    let edit = Body::Edited(v1::Edited { target_us: US, content: gone(), unfurled: false, edited_us: 0 });
     assert_eq!(frames_for(US, edit, EventContext::default()), Vec::<Value>::new());
 }
 

@@ -3,16 +3,15 @@
 mod day;
 mod files;
 
-use super::{AdminClient, ArchiveError, ArchiveSummary, Node};
+use super::{AdminClient, ArchiveError, ArchiveSummary, Node, Page, page, pages};
 use actors_admin::archive_commands::{self as commands};
 use actors_admin::archive_contents::{ListReadable, Person, PersonalItems};
-use actors_admin::archive_results::{ListedConversation, Listing, MessageText};
+use actors_admin::archive_results::{ListedConversation, MessageText};
 use actors_admin::archive_unrecovered::Unrecovered;
 use actors_admin::command::Command;
 use actors_model::archive::{ConversationList, USERS, days};
 use day::Day;
 use proto::ts;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::{
@@ -153,30 +152,6 @@ fn write(
     file.set_len(end)?;
     file.sync_all()?;
     Ok(export.summary)
-}
-
-/// One page of a listing, and the cursor for the next page.
-type Page<Row = Value> = (Vec<Row>, Option<String>);
-
-/// Returns the rows of each page of a list, up to the first error.
-fn pages<Row>(
-    mut read: impl FnMut(Option<String>) -> Result<Page<Row>, ArchiveError>,
-) -> impl Iterator<Item = Result<Vec<Row>, ArchiveError>> {
-    let mut cursor = Some(None);
-    std::iter::from_fn(move || {
-        Some(read(cursor.take()?).map(|(rows, next)| {
-            cursor = next.map(Some);
-            rows
-        }))
-    })
-}
-
-fn page<Row: DeserializeOwned>(
-    client: &dyn Node,
-    verb: &str,
-    args: Value,
-) -> Result<Page<Row>, ArchiveError> {
-    client.ask(verb, args).map(|Listing { rows, next, .. }| (rows, next))
 }
 
 /// Keeps a page's conversations that are in `list`, and adds their members.

@@ -1,8 +1,11 @@
 //! `waggle admin import`: imports the users, then each conversation in turn, with messages before reactions.
 
+mod accounts;
 mod channel_ids;
+mod destination;
 mod files;
 mod images;
+mod later;
 mod mattermost;
 mod plan;
 mod start;
@@ -16,7 +19,7 @@ use super::layout::Layout;
 use super::reader::ArchiveReader;
 use super::{ArchiveError, ArchiveSummary, Node};
 use actors_admin::archive_commands::{self as commands, Step};
-use actors_admin::archive_results::LocalConversation;
+use actors_admin::archive_results::ImportCounts;
 use actors_admin::command::Command;
 use actors_model::archive::days::ZONE_OFFSET_MAX_US;
 use actors_model::archive::ids::IdMap;
@@ -24,9 +27,10 @@ use actors_model::archive::order::ReorderBuffer;
 use actors_model::archive::{ConversationList, is_change_notice, reason, time};
 use plan::PlannedConversation;
 use proto::code;
+use proto::ts::Micros;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Maximum number of objects per request.
@@ -47,6 +51,11 @@ const INCOMPLETE: &str = "the import is incomplete, because of the error below. 
 
 struct Import<'a> {
     client: &'a dyn Node,
+    caller: Caller,
+    /// Whether an archive of the same source with a newer message has been imported.
+    is_older: bool,
+    /// The time from which the archive should have every message.
+    covers_from_us: Micros,
     /// The number of day files that have been read, and of all.
     days: (u64, u64),
     dry_run: bool,
@@ -59,6 +68,10 @@ struct Import<'a> {
     taken_users: BTreeSet<String>,
     /// The same for conversations.
     taken_channels: BTreeSet<String>,
+    /// Those among them that only share a name with one of the archive's, and take none of its messages.
+    discontinued: BTreeSet<String>,
+    /// The archive's id of the user whom an account's messages have identified, by the account's id.
+    account_owners: BTreeMap<String, String>,
     /// In a dry run, the users that would exist by now.
     pending_users: BTreeSet<String>,
     summary: ArchiveSummary,
@@ -101,6 +114,8 @@ struct ConversationImport {
     label: String,
     metadata: Value,
     members: Vec<Value>,
+    /// Whether `members` is complete. An archived channel can have an empty list although it has members.
+    has_member_list: bool,
     order: ReorderBuffer,
     batch: Batch,
     /// The conversation's id in this workspace, or the reason it cannot be imported. Unset until the first message has
@@ -108,11 +123,19 @@ struct ConversationImport {
     local_id: Option<Result<String, String>>,
     messages: u64,
     has_reactions: bool,
+    /// Whether a later archive has brought the conversation.
+    is_older: bool,
     /// The identities of messages that lost their timestamp to another one, which must not get their reactions.
     displaced: BTreeSet<u64>,
+    /// The times of the archive's messages, if they are to be compared with those of an earlier import.
+    listed_times: Option<Vec<Micros>>,
 }
 
 impl ConversationImport {
+    fn is_channel(&self) -> bool {
+        matches!(self.list, ConversationList::Channels | ConversationList::Groups)
+    }
+
     fn new(list: ConversationList, label: String, metadata: Value, members: Vec<Value>) -> Self {
         Self {
             list,
@@ -120,22 +143,29 @@ impl ConversationImport {
             alias: None,
             label,
             metadata,
+            has_member_list: !members.is_empty(),
             members,
             order: ReorderBuffer::default(),
             batch: Batch::default(),
             local_id: None,
             messages: 0,
             has_reactions: false,
+            is_older: false,
             displaced: BTreeSet::new(),
+            listed_times: None,
         }
     }
 }
 
 impl<'a> Import<'a> {
-    fn new(client: &'a dyn Node, dry_run: bool, progress: &'a mut dyn FnMut(String)) -> Self {
+    fn new(client: &'a dyn Node, caller: Caller, dry_run: bool, progress: &'a mut dyn FnMut(String)) -> Self {
         let (ids, summary, [taken_users, taken_channels, pending_users]) = Default::default();
         Self {
             client,
+            caller,
+            is_older: false,
+            covers_from_us: 0,
+            account_owners: BTreeMap::new(),
             dry_run,
             days: (0, 0),
             files: None,
@@ -143,6 +173,7 @@ impl<'a> Import<'a> {
             ids,
             taken_users,
             taken_channels,
+            discontinued: BTreeSet::new(),
             pending_users,
             summary,
             progress,
@@ -151,19 +182,27 @@ impl<'a> Import<'a> {
 
     fn run_slack(mut self, mut source: ArchiveReader) -> Result<ArchiveSummary, ArchiveError> {
         let mut layout = Layout::new(&source.paths)?;
-        let listed = users::listed_ids(&mut source, &layout.user_lists)?;
+        let listed = users::read_lists(&mut source, &layout.user_lists)?;
         // An empty check fails early if the node or the workspace is missing.
         self.client.request(commands::Users::CHECK_VERB, json!({}))?;
         self.find_files(&source, &mut layout)?;
-        let images = images::find_in_slack_export(&mut source, &mut layout, &listed)?;
+        let images = images::find_in_slack_export(&mut source, &mut layout, &listed.ids)?;
         let planned = self.plan(&mut source, &layout)?;
         self.days.1 = planned.iter().map(|conversation| conversation.days.len() as u64).sum();
         if layout.user_lists.is_empty() {
             self.require_known_members(&planned)?;
         }
-        let written = self.users(&mut source, &layout.user_lists, listed).and_then(|()| {
+
+        let teams = [format!("slack {}", listed.team())];
+        let newest_us;
+        (self.covers_from_us, newest_us) = plan::period(&mut source, &planned)?;
+        self.compare_age(&teams, newest_us)?;
+        self.record_age(&teams, newest_us)?;
+
+        let written = self.users(&mut source, &layout.user_lists, listed.ids).and_then(|()| {
             planned.iter().try_for_each(|conversation| self.conversation(&mut source, conversation))
         });
+        let written = written.and_then(|()| self.report_missing_conversations());
         let written = written.and_then(|()| self.images(&mut source, images));
         self.finish(written)
     }
@@ -229,9 +268,12 @@ impl<'a> Import<'a> {
     fn end_messages(&mut self, state: &mut ConversationImport) -> Result<Option<String>, ArchiveError> {
         self.send(state, true)?;
         let local_id = self.begin(state, None)?;
-        if let Err(why) = &local_id {
-            (self.progress)(format!("{}: left out: {}", state.label, reason(why)));
-            self.summary.skip(format!("conversations: {why}"), 1);
+        match &local_id {
+            Ok(local_id) => self.report_vanished(state, local_id)?,
+            Err(why) => {
+                (self.progress)(format!("{}: left out: {}", state.label, reason(why)));
+                self.summary.skip(format!("conversations: {why}"), 1);
+            }
         }
         Ok(local_id.ok())
     }
@@ -241,7 +283,7 @@ impl<'a> Import<'a> {
         // The final request unarchives the conversation, unless it was archived in the source workspace.
         state.metadata["is_archived"] = (state.metadata["is_archived"] == true).into();
         for part in members.chain([state.metadata.clone()]) {
-            let args = json!({ "channel": local_id, "conversation": part });
+            let args = json!({ "channel": local_id, "conversation": part, "is_older": state.is_older });
             let answer = self.client.ask(commands::Settle::VERB, args)?;
             self.summary.add_skipped("conversation settings", &answer);
         }
@@ -319,63 +361,25 @@ impl<'a> Import<'a> {
             self.summary.skip("messages: of a conversation that was left out".into(), count);
             return Ok(());
         };
-        let answer =
-            self.request::<commands::Messages, _>(json!({ "channel": local_id, "messages": messages }))?;
+        if let Some(times) = &mut state.listed_times {
+            let kept = messages.iter().filter(|message| message["subtype"] != "tombstone");
+            times.extend(kept.filter_map(|message| time(&message["ts"])));
+        }
+
+        let applies_edits = self.caller == Caller::Operator;
+        let args = json!({ "channel": local_id, "messages": messages, "applies_edits": applies_edits });
+        let answer: ImportCounts = self.request::<commands::Messages, _>(args)?;
         self.summary.add_response("messages", &answer);
+        if answer.edited > 0 {
+            self.summary.add("edits", (answer.edited, 0));
+        }
+
         let before = state.messages / PROGRESS_INTERVAL;
         state.messages += count;
         if state.messages / PROGRESS_INTERVAL > before {
             (self.progress)(format!("{}: {} messages so far", state.label, state.messages));
         }
         Ok(())
-    }
-
-    /// Finds or creates the conversation on the first call, and returns the cached result afterwards.
-    fn begin(
-        &mut self,
-        state: &mut ConversationImport,
-        first: Option<Value>,
-    ) -> Result<Result<String, String>, ArchiveError> {
-        if let Some(local_id) = &state.local_id {
-            return Ok(local_id.clone());
-        }
-        let mut metadata = state.metadata.clone();
-        metadata["members"] = state.members.iter().take(MEMBERS_MAX).cloned().collect();
-        let args = json!({ "list": state.list.name(), "conversation": metadata, "first": first, "alias": state.alias });
-        let local_id = match self.create(state, args) {
-            Ok(answer) => {
-                let is_new = u64::from(answer.new);
-                self.summary.add("conversations", (is_new, 1 - is_new));
-                let original = &state.metadata["name"];
-                let name = &Value::from(answer.name);
-                if original.is_string() && original != name && name != "" {
-                    (self.progress)(format!("{original} was imported as {name}"));
-                }
-                self.taken_channels.insert(answer.id.clone());
-                Ok(answer.id)
-            }
-            Err(ArchiveError::Refused(why)) => {
-                Err(explain(why.trim_start_matches("refused: "), state.alias.is_none()).to_owned())
-            }
-            Err(error) => return Err(error),
-        };
-        state.local_id = Some(local_id.clone());
-        Ok(local_id)
-    }
-
-    /// Finds or creates a conversation. A channel stays apart from another one of this archive that has its name.
-    fn create(&self, state: &ConversationImport, mut args: Value) -> Result<LocalConversation, ArchiveError> {
-        if matches!(state.list, ConversationList::Channels | ConversationList::Groups) {
-            let checked: LocalConversation =
-                self.client.ask(commands::Conversation::CHECK_VERB, args.clone())?;
-            if checked.namesake.flatten().is_some_and(|id| self.taken_channels.contains(&id)) {
-                args["separate"] = true.into();
-                if !state.team.is_empty() {
-                    args["conversation"]["name"] = format!("{}-{}", state.label, state.team).into();
-                }
-            }
-        }
-        self.request::<commands::Conversation, _>(args)
     }
 
     fn reactions(
@@ -415,25 +419,6 @@ impl<'a> Import<'a> {
             self.request::<commands::Reactions, _>(json!({ "channel": local_id, "messages": messages }))?;
         self.summary.add_response("reactions", &answer);
         Ok(())
-    }
-}
-
-/// Explains a refusal of a conversation that needs the operator's decision.
-fn explain(why: &str, has_ids: bool) -> &str {
-    match why {
-        code::MEMBER_NOT_LISTED if !has_ids => {
-            "the private channel has a member here who has left it in the export; import this export into a new \
-             workspace. After a removal of the member here, the channel would take none of the new messages"
-        }
-        code::MEMBER_NOT_LISTED => {
-            "the private channel has a member here whom the archive does not list; give it another id in the \
-             archive to import it separately"
-        }
-        code::CHANNEL_IS_PUBLIC_HERE => {
-            "the channel is private in the archive, but its earlier history is still public here; hide that with \
-             `waggle admin channel make-private`"
-        }
-        other => other,
     }
 }
 

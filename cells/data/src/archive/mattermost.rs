@@ -8,6 +8,7 @@ pub(super) mod contents;
 pub(super) mod lines;
 pub(super) mod message;
 pub(super) mod posts;
+pub(super) mod samples;
 pub(super) mod selection;
 
 use super::reader::ArchiveReader;

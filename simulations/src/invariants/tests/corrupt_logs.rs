@@ -127,8 +127,12 @@ fn forget_command(sample: &mut super::SampleRun, key: &str) -> Checked {
 #[test]
 fn no_op_edit_is_acked_with_the_original_message() {
     let mut sample = super::SampleRun::valid();
-    let edit =
-        proto::v1::Edited { target_us: sample.event(C1, 11).us, content: content("again"), unfurled: false };
+    let edit = proto::v1::Edited {
+        target_us: sample.event(C1, 11).us,
+        content: content("again"),
+        unfurled: false,
+        edited_us: 0,
+    };
     let us = edit.target_us;
     sample.send(C1, "U2", "k-same", &Body::Edited(edit));
     assert_eq!(sample.ack("k-same", AckPosition { us, seq: None }), Ok(()));

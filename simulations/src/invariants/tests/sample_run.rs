@@ -107,7 +107,8 @@ impl SampleRun {
     fn first_half(&mut self) {
         let hello = self.execute(C1, "U1", "k-hello", post("hello"));
         self.execute(C1, "U2", "k-well", post("well"));
-        let edit = v1::Edited { target_us: hello, content: content("hello all"), unfurled: false };
+        let edit =
+            v1::Edited { target_us: hello, content: content("hello all"), unfurled: false, edited_us: 0 };
         self.execute(C1, "U1", "k-edit", Body::Edited(edit));
         self.execute(
             C1,

@@ -32,28 +32,36 @@ pub(super) fn start_services(context: &Context) {
     let settings = Settings { mailer: Some(outbox), mail_delay: delay, pusher: None, push_delay: delay };
     Notifier::start(context, settings, false);
     context.router.extensions().insert::<SharedRunner>(Arc::new(Sink));
-    context.router.extensions().insert::<Arc<dyn ldap::Client>>(Arc::new(EmptyDirectory));
+    context.router.extensions().insert::<Arc<dyn ldap::Client>>(Arc::new(SmallDirectory));
     actors_deletion::attach_file_storage(context);
 }
 
-/// An LDAP directory without entries, at any URL.
-struct EmptyDirectory;
+/// An LDAP directory at any URL. Only a search for `newcomer` finds an entry.
+struct SmallDirectory;
 
 type LdapAnswer<'a, T> = futures::future::BoxFuture<'a, std::result::Result<T, ldap::ClientError>>;
 
-impl ldap::Client for EmptyDirectory {
+impl ldap::Client for SmallDirectory {
     fn connect<'a>(&'a self, _: ldap::Server<'a>) -> LdapAnswer<'a, Box<dyn ldap::Connection>> {
         let connection: Box<dyn ldap::Connection> = Box::new(Self);
         Box::pin(std::future::ready(Ok(connection)))
     }
 }
 
-impl ldap::Connection for EmptyDirectory {
+impl ldap::Connection for SmallDirectory {
     fn bind<'a>(&'a mut self, _: &'a str, _: &'a str) -> LdapAnswer<'a, ()> {
         Box::pin(std::future::ready(Ok(())))
     }
-    fn search<'a>(&'a mut self, _: ldap::Search<'a>) -> LdapAnswer<'a, ldap::Found> {
-        Box::pin(std::future::ready(Ok(ldap::Found::default())))
+    fn search<'a>(&'a mut self, search: ldap::Search<'a>) -> LdapAnswer<'a, ldap::Found> {
+        let mut found = ldap::Found::default();
+        if search.filter.contains("newcomer") {
+            let mut entry = ldap::Entry::default();
+            entry.dn = "uid=newcomer".into();
+            entry.attributes =
+                ["uid", "entryuuid"].map(|name| (name.into(), vec![b"newcomer".to_vec()])).into();
+            found.entries.push(entry);
+        }
+        Box::pin(std::future::ready(Ok(found)))
     }
 }
 

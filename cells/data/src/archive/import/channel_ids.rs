@@ -3,10 +3,9 @@
 //! A channel can be renamed, and its name can pass to another one. Its first message can be edited or deleted. Each
 //! channel therefore has two ids, one from its first message and one from its name, and the node remembers both.
 
-use super::{Import, MEMBERS_MAX};
+use super::Import;
 use crate::archive::ArchiveError;
 use crate::archive::mattermost::derive_id;
-use crate::archive::mattermost::message::Names;
 use crate::archive::mattermost::selection::SelectedConversation;
 use actors_admin::archive_commands::{self as commands, Step};
 use actors_admin::archive_placement::{Place, Placed};
@@ -22,6 +21,7 @@ pub(super) struct ChannelIds {
     pub(super) alias: String,
     /// The id that it has or will have here.
     pub(super) local: String,
+    pub(super) exists: bool,
 }
 
 /// What the node knows about an id.
@@ -32,12 +32,15 @@ enum Lookup {
     Refused,
 }
 
+fn alias(team: &str, name: &str) -> String {
+    derive_id('C', &["name", team, name])
+}
+
 impl Import<'_> {
     /// Returns the ids of the channels, by their numbers in the sort.
     pub(super) fn channel_ids(
         &mut self,
         conversations: &[SelectedConversation],
-        names: &Names,
     ) -> Result<BTreeMap<usize, ChannelIds>, ArchiveError> {
         let channels = || conversations.iter().filter(|conversation| !conversation.mention.is_empty());
         let mut starts = BTreeMap::<_, usize>::new();
@@ -45,7 +48,7 @@ impl Import<'_> {
         let mut all = BTreeMap::new();
         let mut unknown = Vec::new();
         for channel in channels() {
-            let alias = derive_id('C', &["name", &channel.team, &channel.mention]);
+            let alias = alias(&channel.team, &channel.mention);
             let is_shared = starts[&(&channel.team, channel.first)] > 1;
             let name = if is_shared { channel.mention.as_str() } else { "" };
             let by_start = |(ms, text): (u64, u64)| {
@@ -54,18 +57,21 @@ impl Import<'_> {
             let id = channel
                 .first
                 .map_or_else(|| derive_id('C', &["empty", &channel.team, &channel.mention]), by_start);
-            let mut ids = ChannelIds { local: id.clone(), id, alias };
-            let mut found = self.look_up(channel, &ids.id, names)?;
+            let mut ids = ChannelIds { local: id.clone(), id, alias, exists: false };
+            let mut found = self.look_up(channel.list, &ids.id)?;
             // Two private channels can begin with the same announcement, so the time of the second message counts too.
             if let (Lookup::Unknown, ConversationList::Groups, Some(second_ms)) =
                 (&found, channel.list, channel.second_ms)
             {
                 ids.id = derive_id('C', &["second", &ids.id, &second_ms.to_string()]);
                 ids.local.clone_from(&ids.id);
-                found = self.look_up(channel, &ids.id, names)?;
+                found = self.look_up(channel.list, &ids.id)?;
             }
             match found {
-                Lookup::Found(local) => ids.local = local,
+                Lookup::Found(local) => {
+                    ids.local = local;
+                    ids.exists = true;
+                }
                 Lookup::Unknown => unknown.push(channel),
                 Lookup::Refused => {}
             }
@@ -75,14 +81,19 @@ impl Import<'_> {
         // Names come second, because a renamed channel must claim its history before the new bearer of its name does.
         for channel in unknown {
             let Some(ids) = all.get_mut(&channel.number) else { continue };
-            match self.look_up(channel, &ids.alias, names)? {
+            match self.look_up(channel.list, &ids.alias)? {
                 Lookup::Unknown => continue,
                 Lookup::Refused => {}
                 Lookup::Found(local) => {
-                    if !self.taken_channels.insert(local.clone()) || !self.may_continue(channel, &local)? {
+                    if !self.taken_channels.insert(local.clone()) {
+                        continue;
+                    }
+                    if !self.may_continue(channel, &local)? {
+                        self.discontinued.insert(local);
                         continue;
                     }
                     ids.local = local;
+                    ids.exists = true;
                 }
             }
             std::mem::swap(&mut ids.id, &mut ids.alias);
@@ -90,15 +101,18 @@ impl Import<'_> {
         Ok(all)
     }
 
-    fn look_up(
-        &self,
-        channel: &SelectedConversation,
-        id: &str,
-        names: &Names,
-    ) -> Result<Lookup, ArchiveError> {
-        let members: Vec<&str> =
-            channel.members.iter().take(MEMBERS_MAX).map(|name| names.user(name)).collect();
-        let args = json!({ "list": channel.list.name(), "conversation": { "id": id, "members": members } });
+    /// Returns whether one of a team's channels has been imported.
+    pub(super) fn has_any_channel(&self, team: &str, names: &[String]) -> Result<bool, ArchiveError> {
+        for name in names {
+            if !matches!(self.look_up(ConversationList::Groups, &alias(team, name))?, Lookup::Unknown) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn look_up(&self, list: ConversationList, id: &str) -> Result<Lookup, ArchiveError> {
+        let args = json!({ "list": list.name(), "conversation": { "id": id }, "sends_departures": true });
         match self.client.ask::<LocalConversation>(commands::Conversation::CHECK_VERB, args) {
             Ok(found) if found.new => Ok(Lookup::Unknown),
             Ok(found) => Ok(Lookup::Found(found.id)),

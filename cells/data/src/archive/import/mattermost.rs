@@ -3,14 +3,12 @@
 use super::channel_ids::ChannelIds;
 use super::files::{self, Attachment};
 use super::images::{Images, Source, Subject};
-use super::{
-    BATCH_BYTES_MAX, BATCH_ROWS_MAX, Batch, Caller, ConversationImport, Import, ImportOptions, users,
-};
+use super::{BATCH_BYTES_MAX, BATCH_ROWS_MAX, Batch, ConversationImport, Import, ImportOptions, users};
 use crate::archive::mattermost::contents::Contents;
 use crate::archive::mattermost::message::{AttachedFile, Converted, Names};
 use crate::archive::mattermost::posts::{Groups, Thread};
 use crate::archive::mattermost::selection::{self, SelectedConversation, SelectedUser, Selection};
-use crate::archive::mattermost::{catalog, derive_id, is_derived};
+use crate::archive::mattermost::{catalog, is_derived};
 use crate::archive::reader::ArchiveReader;
 use crate::archive::sort::{Key, Sorted, Sorter};
 use crate::archive::{ArchiveError, ArchiveSummary};
@@ -21,7 +19,7 @@ use actors_model::archive::ConversationList;
 use actors_model::markup;
 use proto::ts::{self, Micros};
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The entry of the summary that counts an export's lines.
@@ -79,7 +77,6 @@ impl Import<'_> {
         lines: usize,
         scratch: &Path,
         options: &ImportOptions,
-        caller: Caller,
     ) -> Result<ArchiveSummary, ArchiveError> {
         // An empty check fails early if the node or the workspace is missing.
         self.client.request(commands::Users::CHECK_VERB, json!({}))?;
@@ -94,8 +91,14 @@ impl Import<'_> {
         if catalog.teams.len() > 1 {
             self.client.offer_teams(&catalog.teams.iter().map(String::as_str).collect::<Vec<_>>());
         }
-        let mut selection = selection::select(&catalog, options, caller, &mut self.summary)?;
-        self.require_certain_users(&selection.users)?;
+        let mut selection = selection::select(&catalog, options, self.caller, &mut self.summary)?;
+
+        // A message can mention any channel, so all of them need their ids first.
+        let channels = self.channel_ids(&selection.conversations)?;
+        let teams: Vec<String> = selection.teams.iter().map(|team| format!("mattermost {team}")).collect();
+        let newest_us = catalog.last_ms.saturating_mul(1000);
+        self.compare_age(&teams, newest_us)?;
+        self.find_accounts(&mut selection, &channels)?;
         selection.notes.drain(..).for_each(&mut self.progress);
         let mut contents = Contents::new(&source.paths, lines);
         let mut locate = |path: &str| contents.find(path).map_or(Source::Missing, Source::Entry);
@@ -122,7 +125,9 @@ impl Import<'_> {
         };
         drop(catalog);
         let mut sorted = sorter.finish()?;
-        let written = self.write_selection(&mut export, &selection, &mut sorted);
+        self.record_age(&teams, newest_us)?;
+        let written = self.write_selection(&mut export, &selection, &channels, &mut sorted);
+        let written = written.and_then(|()| self.report_missing_conversations());
         let written = written.and_then(|()| self.images(&mut export.source, images));
         if let unused @ 1.. = export.contents.count_unused() {
             self.summary.skip("files: no imported line names it".into(), unused);
@@ -142,47 +147,11 @@ impl Import<'_> {
         }
     }
 
-    /// Fails if a new user has the name of one whom an earlier import created and this export lacks. That is either one
-    /// person with a new address, or two people. A wrong guess would double or expose their private conversations.
-    fn require_certain_users(&self, users: &[SelectedUser]) -> Result<(), ArchiveError> {
-        let mut matched = BTreeSet::new();
-        let mut unmatched = Vec::new();
-        for batch in users.chunks(BATCH_ROWS_MAX) {
-            let identify = |user: &SelectedUser| {
-                let email = &user.entry["profile"]["email"];
-                json!({ "id": user.id, "profile": { "email": email } })
-            };
-            let found = self.check_users(&batch.iter().map(identify).collect::<Vec<_>>())?;
-            // A check returns a new user's own id, so only a namesake with another id is a conflict.
-            matched.extend(found.ids.values().cloned());
-            if found.counts.new > 0 {
-                unmatched.extend(batch.iter().filter(|user| found.ids.get(&user.id) == Some(&user.id)));
-            }
-        }
-        for batch in unmatched.chunks(BATCH_ROWS_MAX) {
-            let by_name: Vec<Value> =
-                batch.iter().map(|user| json!({ "id": user.id, "name": user.name })).collect();
-            let found = self.check_users(&by_name)?;
-            for user in batch.iter().filter(|user| user.entry["profile"]["email"] != "") {
-                let is_other = |local: &&String| is_derived(local) && !matched.contains(*local);
-                // An account without an address is matched by its name, as always.
-                let without_address = derive_id('U', &["name", &user.name]);
-                if found.ids.get(&user.id).filter(is_other).is_some_and(|local| *local != without_address) {
-                    return Err(ArchiveError::unusable(format!(
-                        "{} has the address {} in the export, but was imported with another one. If this is the \
-                         same person, give the account here the new address. Otherwise rename that account",
-                        user.name, user.entry["profile"]["email"]
-                    )));
-                }
-            }
-        }
-        Ok(())
-    }
-
     fn write_selection(
         &mut self,
         export: &mut Export<'_>,
         selection: &Selection,
+        channels: &BTreeMap<usize, ChannelIds>,
         sorted: &mut Sorted,
     ) -> Result<(), ArchiveError> {
         self.taken_users = selection.users.iter().map(|user| user.id.clone()).collect();
@@ -201,16 +170,20 @@ impl Import<'_> {
         for (name, local) in export.names.users.iter().filter(|(_, local)| !is_derived(local)) {
             (self.progress)(format!("{name:?} was matched with the existing account {local}"));
         }
-        // A message can mention any channel, so all of them need their ids first.
-        let channels = self.channel_ids(&selection.conversations, &export.names)?;
+
         for channel in
             selection.conversations.iter().filter(|channel| channel.list == ConversationList::Channels)
         {
             let team = export.names.channels.entry(channel.team.clone()).or_default();
             team.insert(channel.mention.clone(), channels[&channel.number].local.clone());
         }
+
+        // Some converters write no memberships at all.
+        let has_memberships =
+            selection.conversations.iter().any(|one| !one.mention.is_empty() && !one.members.is_empty());
         for conversation in &selection.conversations {
-            let state = prepare(export, conversation, channels.get(&conversation.number));
+            let mut state = prepare(export, conversation, channels.get(&conversation.number));
+            state.has_member_list |= has_memberships && !conversation.is_archived;
             self.write_conversation(export, conversation, state, Groups::new(sorted, conversation.number)?)?;
         }
         Ok(())

@@ -5,7 +5,8 @@ use super::Import;
 use crate::archive::ArchiveError;
 use crate::archive::layout::{ConversationIndex, DayFile, Layout};
 use crate::archive::reader::ArchiveReader;
-use actors_model::archive::{ConversationList, reason};
+use actors_model::archive::{ConversationList, reason, time};
+use proto::ts::Micros;
 use serde_json::Value;
 
 /// Maximum total size of the lists of conversations, which are held in memory as text.
@@ -39,6 +40,26 @@ impl PlannedConversation {
         }
         (first.unwrap_or_default(), members)
     }
+}
+
+/// Returns the start of an archive's first day, and the time of the newest message of its last day.
+pub(super) fn period(
+    source: &mut ArchiveReader,
+    planned: &[PlannedConversation],
+) -> Result<(Micros, Micros), ArchiveError> {
+    let days = || planned.iter().flat_map(|conversation| &conversation.days);
+    let first_day_us = days().map(|day| day.from_us).min().unwrap_or(0);
+    let last_day_us = days().map(|day| day.from_us).max().unwrap_or(0);
+
+    let mut newest_us = 0;
+    for day in days().filter(|day| day.from_us == last_day_us) {
+        // A broken file is reported when its conversation is imported.
+        source.each(day.entry, |message| {
+            newest_us = newest_us.max(time(&message["ts"]).unwrap_or(0));
+            Ok(())
+        })?;
+    }
+    Ok((first_day_us, newest_us))
 }
 
 impl Import<'_> {

@@ -82,7 +82,7 @@ pub(in crate::archive) fn run(
     progress: &mut dyn FnMut(String),
 ) -> Result<ArchiveSummary, ArchiveError> {
     let (source, lines) = mattermost::open(file)?;
-    let mut import = Import::new(client, options.dry_run, progress);
+    let mut import = Import::new(client, caller, options.dry_run, progress);
     import.files = options.files.then(files::AttachedFiles::default);
     // In the browser, `files` is the choice to store files at all. An operator's flag is about fetching them.
     import.stores_contents = options.files || caller == Caller::Operator;
@@ -97,5 +97,5 @@ pub(in crate::archive) fn run(
     // A job's folder is on the disk whose free space the job watches.
     let job_folder = file.parent().filter(|_| caller == Caller::Job);
     let scratch = job_folder.map_or_else(std::env::temp_dir, Path::to_owned);
-    import.run_mattermost(source, lines, &scratch, &options, caller)
+    import.run_mattermost(source, lines, &scratch, &options)
 }

@@ -8,7 +8,7 @@ use actors_admin::archive_commands::{self as commands, Step};
 use actors_admin::archive_results::ImportedUsers;
 use actors_model::archive::USERS;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of values that [`priority`] returns.
 const PRIORITIES: u8 = 3;
@@ -19,19 +19,34 @@ pub(super) fn priority(user: &Value) -> u8 {
     if user["deleted"] == true { 2 } else { u8::from(!has_email) }
 }
 
-/// Returns the ids in the lists of users. Fails if a list is not completely readable.
-pub(super) fn listed_ids(
-    source: &mut ArchiveReader,
-    lists: &[usize],
-) -> Result<BTreeSet<String>, ArchiveError> {
-    let mut ids = BTreeSet::new();
+/// What the lists of users contain.
+#[derive(Default)]
+pub(super) struct Listed {
+    pub(super) ids: BTreeSet<String>,
+    /// The number of users in each team, by its id.
+    teams: BTreeMap<String, usize>,
+}
+
+impl Listed {
+    /// Returns the team that the archive is from. Shared channels bring users of other teams too.
+    pub(super) fn team(&self) -> &str {
+        self.teams.iter().max_by_key(|(_, count)| **count).map_or("", |(team, _)| team)
+    }
+}
+
+/// Reads the lists of users. Fails if one is not completely readable.
+pub(super) fn read_lists(source: &mut ArchiveReader, lists: &[usize]) -> Result<Listed, ArchiveError> {
+    let mut listed = Listed::default();
     for entry in lists {
         let mut position = 0;
         let mut without_id = None;
         let problem = source.each(*entry, |user| {
             position += 1;
+            if let Some(team) = user["team_id"].as_str().filter(|_| user["is_stranger"] != true) {
+                *listed.teams.entry(team.to_owned()).or_default() += 1;
+            }
             match user["id"].as_str().filter(|id| !id.is_empty()) {
-                Some(id) => _ = ids.insert(id.to_owned()),
+                Some(id) => _ = listed.ids.insert(id.to_owned()),
                 None => _ = without_id.get_or_insert(position),
             }
             Ok(())
@@ -46,7 +61,7 @@ pub(super) fn listed_ids(
             )));
         }
     }
-    Ok(ids)
+    Ok(listed)
 }
 
 impl Import<'_> {
@@ -105,12 +120,14 @@ impl Import<'_> {
         let mut separate = Vec::new();
         for id in users.iter().filter_map(|user| user["id"].as_str()) {
             let local_id = matches.ids.get(id).map_or(id, String::as_str);
-            if local_id != id && !self.taken_users.insert(local_id.to_owned()) {
+            let is_anothers = self.account_owners.get(local_id).is_some_and(|owner| owner != id);
+            if local_id != id && (is_anothers || !self.taken_users.insert(local_id.to_owned())) {
                 separate.push(id);
             }
         }
-        let answer =
-            self.request::<commands::Users, ImportedUsers>(json!({ "users": users, "separate": separate }))?;
+
+        let args = json!({ "users": users, "separate": separate, "withdraws": self.withdraws() });
+        let answer = self.request::<commands::Users, ImportedUsers>(args)?;
         for user in users {
             let id = user["id"].as_str().unwrap_or_default();
             let Some(local_id) = answer.ids.get(id) else { continue };
@@ -125,7 +142,11 @@ impl Import<'_> {
                 self.pending_users.insert(local_id.to_owned());
             }
         }
+
         self.summary.add_response("users", &answer.counts);
+        self.report_withdrawal("deactivations", "deactivated", &answer.deactivated);
+        self.report_withdrawal("demotions to guest", "now guests", &answer.made_guests);
+        self.report_names("deactivated in the archive, but still active here", &answer.still_active);
         Ok(())
     }
 

@@ -2,6 +2,7 @@
 
 use super::lines::{self, Channel, Emoji, InvalidLine, Line, Post, User};
 use super::posts;
+use super::samples::Samples;
 use crate::archive::reader::ArchiveReader;
 use crate::archive::sort::Sorter;
 use crate::archive::{ArchiveError, ArchiveSummary};
@@ -47,6 +48,7 @@ pub(in crate::archive) struct Catalog {
     /// A conversation's position here is its number in the sort.
     pub(super) conversations: Vec<Conversation>,
     pub(in crate::archive) emoji: Vec<Emoji>,
+    pub(super) samples: Samples,
     /// The time of the newest message.
     pub(in crate::archive) last_ms: u64,
     /// The number of lines, by type.
@@ -275,6 +277,9 @@ impl CatalogReader<'_> {
             if conversation.first.is_none_or(|(first_ms, _)| *create_at <= first_ms) {
                 let own = (*create_at, record.text_hash());
                 conversation.first = Some(conversation.first.map_or(own, |first| first.min(own)));
+            }
+            if let Place::Channel { team, .. } = &conversation.place {
+                self.catalog.samples.offer(team, number, &record.post);
             }
             conversation.messages += 1;
             self.catalog.last_ms = self.catalog.last_ms.max(*create_at);

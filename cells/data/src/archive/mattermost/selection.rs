@@ -6,6 +6,7 @@
 use super::catalog::{Catalog, Conversation, Place};
 use super::derive_id;
 use super::lines::User;
+use super::samples::Sample;
 use crate::archive::import::Caller;
 use crate::archive::{ArchiveError, ArchiveSummary, ImportOptions};
 use actors_model::archive::ConversationList;
@@ -15,6 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of teams that an error names.
 const NAMED_TEAMS_MAX: usize = 20;
+/// Maximum number of channels that are kept of each team that is left out.
+const OTHER_CHANNELS_MAX: usize = 50;
 const OTHER_TEAM: &str = "not in the chosen team";
 
 /// A user to import.
@@ -25,6 +28,29 @@ pub(in crate::archive) struct SelectedUser {
     pub(in crate::archive) entry: Value,
     /// The path of their photo, or an empty string.
     pub(in crate::archive) photo: String,
+    pub(in crate::archive) samples: Vec<Sample>,
+    /// Their teams, if the chosen one is not among them.
+    pub(in crate::archive) other_teams: Option<Vec<String>>,
+}
+
+impl SelectedUser {
+    /// Returns their email address in lower case, or an empty string.
+    pub(in crate::archive) fn address(&self) -> String {
+        self.entry["profile"]["email"].as_str().unwrap_or_default().trim().to_lowercase()
+    }
+
+    /// Returns the part of the entry by which the node finds an account.
+    pub(in crate::archive) fn identity(&self) -> Value {
+        let mut identity = self.identity_without_name();
+        for field in ["alias", "name", "is_bot", "is_restricted", "is_stranger"] {
+            identity[field] = self.entry[field].clone();
+        }
+        identity
+    }
+
+    pub(in crate::archive) fn identity_without_name(&self) -> Value {
+        json!({ "id": self.id, "author": self.entry["author"], "profile": { "email": self.address() } })
+    }
 }
 
 /// A conversation to import.
@@ -49,8 +75,14 @@ pub(in crate::archive) struct SelectedConversation {
 }
 
 /// The part of an export that is imported.
+#[derive(Default)]
 pub(in crate::archive) struct Selection {
+    pub(in crate::archive) teams: Vec<String>,
     pub(in crate::archive) users: Vec<SelectedUser>,
+    /// The users of other teams who are left out. One who has an account here may have left the chosen team.
+    pub(in crate::archive) outsiders: Vec<SelectedUser>,
+    /// The names of some channels of each other team, which tell whether that team has been imported.
+    pub(in crate::archive) other_channels: BTreeMap<String, Vec<String>>,
     /// In the order of the sort.
     pub(in crate::archive) conversations: Vec<SelectedConversation>,
     /// Lines for the operator about users who get fewer rights than members.
@@ -100,9 +132,15 @@ pub(in crate::archive) fn select(
     if choice.teams.len() > 1 && !options.widen_access {
         choice.require_same_access(caller)?;
     }
-    let conversations = choice.conversations(summary);
-    let (users, notes) = choice.users(&conversations, summary);
-    Ok(Selection { users, conversations, notes })
+
+    let mut selection = Selection {
+        teams: choice.teams.iter().map(|team| (*team).to_owned()).collect(),
+        conversations: choice.conversations(summary),
+        other_channels: choice.other_channels(),
+        ..Selection::default()
+    };
+    choice.add_users(&mut selection, summary);
+    Ok(selection)
 }
 
 fn choose_teams<'a>(
@@ -211,11 +249,23 @@ impl Choice<'_> {
         selected
     }
 
-    fn users(
-        &self,
-        conversations: &[SelectedConversation],
-        summary: &mut ArchiveSummary,
-    ) -> (Vec<SelectedUser>, Vec<String>) {
+    fn other_channels(&self) -> BTreeMap<String, Vec<String>> {
+        let mut channels = BTreeMap::<String, Vec<String>>::new();
+        for conversation in &self.catalog.conversations {
+            if let Place::Channel { team, name } = &conversation.place
+                && !self.teams.contains(team.as_str())
+            {
+                let names = channels.entry(team.clone()).or_default();
+                if names.len() < OTHER_CHANNELS_MAX {
+                    names.push(name.clone());
+                }
+            }
+        }
+        channels
+    }
+
+    fn add_users(&self, selection: &mut Selection, summary: &mut ArchiveSummary) {
+        let Selection { conversations, users, .. } = selection;
         let listed = &self.catalog.users;
         let people = |selected: &SelectedConversation| &self.catalog.conversations[selected.number].people;
         let mut needed: BTreeSet<&String> = conversations
@@ -225,19 +275,24 @@ impl Choice<'_> {
         let mut addresses = BTreeMap::<&str, usize>::new();
         listed.values().for_each(|user| *addresses.entry(&user.email).or_default() += 1);
         let knows_teams = listed.values().any(|user| !user.teams.is_empty());
-        let mut users = Vec::new();
         let mut teamless = 0;
         let mut outsiders = 0;
         for user in listed.values() {
             let is_needed = needed.remove(&user.username);
             let is_outside = knows_teams && !self.has(user);
-            if is_outside && self.is_partial && !is_needed {
-                summary.skip(format!("users: {OTHER_TEAM}"), 1);
-                continue;
-            }
             let mut selected = self.user(user, addresses[user.email.as_str()] > 1);
             if is_outside && !user.is_bot && self.is_partial {
                 selected.entry["is_stranger"] = true.into();
+                selected.other_teams = Some(user.teams.iter().map(|team| team.name.clone()).collect());
+            }
+
+            if is_outside && self.is_partial && !is_needed {
+                summary.skip(format!("users: {OTHER_TEAM}"), 1);
+                selected.photo.clear();
+                selection.outsiders.push(selected);
+                continue;
+            }
+            if selected.other_teams.is_some() {
                 outsiders += 1;
             } else if is_outside && !user.is_bot && !user.is_system_admin() {
                 selected.entry["is_restricted"] = true.into();
@@ -256,13 +311,13 @@ impl Choice<'_> {
             (teamless, "users in no team, who become guests"),
             (
                 outsiders,
-                "users outside the team who took part in its conversations, and become deactivated guests",
+                "users outside the team who took part in its conversations, whose new accounts are deactivated guests",
             ),
             (needed.len(), "users without a line in the export, who become deactivated guests"),
         ];
         let notes =
             notes.iter().filter(|(count, _)| *count > 0).map(|(count, note)| format!("{note}: {count}"));
-        (users, notes.collect())
+        selection.notes = notes.collect();
     }
 
     /// The id derives from the address, because a name that was given up can pass to another person.
@@ -296,7 +351,14 @@ impl Choice<'_> {
                 "title": user.position,
             },
         });
-        SelectedUser { name: user.username.clone(), id, entry, photo: user.profile_image.clone() }
+        SelectedUser {
+            name: user.username.clone(),
+            id,
+            entry,
+            photo: user.profile_image.clone(),
+            samples: self.catalog.samples.of(&user.username),
+            other_teams: None,
+        }
     }
 }
 
