@@ -2,6 +2,7 @@
 
 mod admission;
 mod cluster;
+mod flood;
 mod limits;
 mod rules;
 mod scheduling;

@@ -23,6 +23,7 @@ mod login;
 mod moderation;
 pub mod pings;
 mod presence;
+mod read_pause;
 mod requests;
 mod resume;
 mod rewind;
@@ -50,6 +51,7 @@ use proto::close::{Close, CloseCode};
 use proto::frame::WireForm;
 use proto::id::{ChannelId, ConversationId, UserId};
 use proto::refusal::Refusal;
+use read_pause::{PAUSE_MAX, ReadPause, Timer};
 use smallvec::SmallVec;
 pub use socket::{FrameSocket, Incoming, SocketError};
 use std::future::poll_fn;
@@ -71,11 +73,6 @@ const RECONNECT_URL_TICKS: u32 = 30;
 const LINGER: Duration = Duration::from_secs(2);
 /// Maximum number of the client's own RTM posts that are tracked in order to suppress their echo.
 const ECHOES_MAX: usize = 64;
-/// After a refusal with at least this retry time, the socket is not read for this long. Further commands would be
-/// refused too, at a cost. A longer pause would make the client's watchdog leave.
-const REFUSED_PAUSE_MS: u32 = 1000;
-/// At least this many frames are read between two such pauses, so that a ping behind refused posts waits only seconds.
-const FRAMES_BETWEEN_PAUSES: u8 = 8;
 
 /// A message to a session. The type must stay small, because a full mailbox holds many messages.
 pub enum ToSession {
@@ -167,10 +164,7 @@ struct Session {
     /// The tick count, which schedules `reconnect_url` frames for RTM clients.
     ticks: u32,
     rate: TokenBucket,
-    /// Whether the node has just refused a command for load, so that the socket should be left unread for a while.
-    must_pause: bool,
-    /// The number of frames to read before the next pause.
-    frames_until_pause: u8,
+    read_pause: ReadPause,
     ending: Option<EndReason>,
 }
 
@@ -252,10 +246,7 @@ impl Session {
             if reading.is_none() {
                 reading = self.next_read();
             }
-            if std::mem::take(&mut self.must_pause) && self.frames_until_pause == 0 {
-                self.frames_until_pause = FRAMES_BETWEEN_PAUSES;
-                pause = Some(self.context().host.sleep(Duration::from_millis(REFUSED_PAUSE_MS.into())));
-            }
+            self.update_pause(&mut pause);
             {
                 let mut next = pin!(next_after(&mut pause, socket));
                 let step = poll_fn(|cx| {
@@ -274,6 +265,19 @@ impl Session {
         }
     }
 
+    /// Starts or stops the timer during which the socket is not read.
+    fn update_pause(&mut self, pause: &mut Option<BoxFuture<'static, ()>>) {
+        let context = self.permit.context();
+        let is_window_full = self.pending.len() >= context.config.posts_in_flight_max;
+        let is_throttled = || context.router.is_throttled_anywhere(&self.login.workspace);
+
+        match self.read_pause.decide(is_window_full, is_throttled) {
+            Timer::Keep => {}
+            Timer::Start => *pause = Some(context.host.sleep(PAUSE_MAX)),
+            Timer::Stop => *pause = None,
+        }
+    }
+
     /// Handles a loop event. As part of the loop, its state would add to the size of every session's task.
     fn handle_event(
         &mut self,
@@ -285,7 +289,7 @@ impl Session {
             LoopEvent::Incoming(None | Some(Err(SocketError::Io(_)))) => return Err(EndReason::Disconnected),
             LoopEvent::Incoming(Some(Err(error))) => return Err(EndReason::Close(close_code_for(&error))),
             LoopEvent::Incoming(Some(Ok(incoming))) => {
-                self.frames_until_pause = self.frames_until_pause.saturating_sub(1);
+                self.read_pause.note_frame();
                 self.handle_incoming(incoming);
                 // Drain the mailbox after every frame, so that a client that sends continuously still receives events.
                 self.mailbox.try_take(mail)

@@ -24,6 +24,11 @@ use proto::refusal::Refusal;
 use serde_json::json;
 use std::{borrow::Cow, time::Duration};
 
+/// The time after which a call gets its status 429. It is a small part of the shortest `Retry-After`.
+const REFUSAL_HELD_FOR: Duration = Duration::from_millis(200);
+/// Maximum number of refusals that are held back at once. Each occupies a connection.
+pub(super) const HELD_REFUSALS_MAX: usize = 1024;
+
 /// A call repeated under the same key takes effect once (draft-ietf-httpapi-idempotency-key-header).
 pub const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
@@ -142,8 +147,26 @@ pub(super) async fn handle_post(
     })
 }
 
-/// Reads the arguments and runs the handler, within the limits on API calls.
+/// Runs a call, and holds a refusal for load back. A client that ignores `Retry-After` would otherwise make the node
+/// read, authenticate and refuse as fast as it can, while other workspaces wait.
 pub(super) async fn run_call(
+    gateway: &Gateway,
+    request: Request<RequestBody>,
+    expected: BodyKind,
+    handler: impl AsyncFnOnce(&Context, Args) -> HttpResponse,
+) -> Result<HttpResponse, RequestRefusal> {
+    let response = run_within_limits(gateway, request, expected, handler).await?;
+
+    if response.status() == StatusCode::TOO_MANY_REQUESTS
+        && let Ok(_held) = gateway.0.held_refusals.try_acquire()
+    {
+        gateway.0.host.sleep(REFUSAL_HELD_FOR).await;
+    }
+    Ok(response)
+}
+
+/// Reads the arguments and runs the handler, within the limits on API calls.
+async fn run_within_limits(
     gateway: &Gateway,
     request: Request<RequestBody>,
     expected: BodyKind,

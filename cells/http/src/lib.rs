@@ -122,6 +122,8 @@ struct Shared {
     /// Keeps TLS handshakes from delaying the channels, which run on the same threads.
     tls_turns: HandshakeTurns,
     calls: Semaphore,
+    /// Limits the refusals that are held back.
+    held_refusals: Semaphore,
     /// Permits for concurrent uploads and downloads.
     transfers: Arc<Semaphore>,
     phase: AtomicU8,
@@ -171,6 +173,7 @@ impl Gateway {
             host,
             ids,
             config,
+            held_refusals: Semaphore::new(api::HELD_REFUSALS_MAX),
             socket_limits,
             admission,
             calls,

@@ -35,6 +35,8 @@ const REFRESH_COMMANDS: u32 = 32;
 const IDLE_PERIOD: Duration = Duration::from_secs(300);
 /// Maximum number of conversations per workspace whose size is remembered.
 const AUDIENCES_MAX: usize = 4096;
+/// Maximum number of workspaces that are remembered as throttled by other nodes.
+const THROTTLED_ELSEWHERE_MAX: usize = 256;
 
 /// A command on its way to a local channel.
 pub(crate) struct Submission {
@@ -136,6 +138,8 @@ pub struct WorkspaceLimiter {
     delay_max: Duration,
     peak: HighWaterMark,
     state: Mutex<State>,
+    /// When another node last reported that it delays a workspace's commands.
+    elsewhere: Mutex<FastCache<WorkspaceId, Duration>>,
 }
 
 impl WorkspaceLimiter {
@@ -146,6 +150,7 @@ impl WorkspaceLimiter {
             delay_max: Duration::from_millis(config.workspace_delay_ms),
             peak: HighWaterMark::of("workspace"),
             state: Mutex::default(),
+            elsewhere: Mutex::new(FastCache::new(THROTTLED_ELSEWHERE_MAX)),
         }
     }
 
@@ -218,6 +223,15 @@ impl WorkspaceLimiter {
     pub fn is_throttled(&self, workspace: &WorkspaceId, now: Duration) -> bool {
         let released_at = self.state().lanes.get(workspace).and_then(|lane| lane.released_at);
         released_at.is_some_and(|at| now.saturating_sub(at) < WAITING_FOR)
+    }
+
+    /// Records that another node's reply has called a workspace throttled.
+    pub(crate) fn note_throttled_elsewhere(&self, workspace: WorkspaceId, now: Duration) {
+        self.elsewhere.lock().insert(workspace, now);
+    }
+
+    pub(crate) fn is_throttled_elsewhere(&self, workspace: &WorkspaceId, now: Duration) -> bool {
+        self.elsewhere.lock().peek(workspace).is_some_and(|at| now.saturating_sub(*at) < WAITING_FOR)
     }
 
     /// Records a conversation's member count, which is the fan-out cost of its next commands.

@@ -14,7 +14,7 @@ use std::time::Duration;
 /// Delayed commands are checked at least this often, so that they leave soon after their limit has ended.
 const RELEASE_INTERVAL_MAX: Duration = Duration::from_millis(100);
 /// They are released in batches at least this far apart. Singly, each would take a commit that others wait for.
-const RELEASE_INTERVAL_MIN: Duration = Duration::from_millis(10);
+const RELEASE_INTERVAL_MIN: Duration = Duration::from_millis(2);
 
 /// Returns whether rate limits and shedding apply to a command. They never apply to imports, nor to the system's own
 /// commands, such as revocations and membership follow-ups. Mentions count, because one post can cause fifty.
@@ -41,6 +41,13 @@ impl Router {
     pub fn is_throttled(&self, workspace: &WorkspaceId) -> bool {
         self.fairness().limiter.is_throttled(workspace, self.host().monotonic())
             || self.known_standing(workspace).is_some_and(|standing| !standing.is_served())
+    }
+
+    /// Like [`Self::is_throttled`], but also counts the limits of the nodes to which this one forwards commands.
+    #[doc(hidden)]
+    pub fn is_throttled_anywhere(&self, workspace: &WorkspaceId) -> bool {
+        self.is_throttled(workspace)
+            || self.fairness().limiter.is_throttled_elsewhere(workspace, self.host().monotonic())
     }
 
     /// Refuses a command if this gateway is behind with its workspace's fan-out. Otherwise returns `reply`.

@@ -221,6 +221,7 @@ impl Router {
                     .boxed()
             }
             Route::Remote { node, epoch } => {
+                let workspace = log.workspace.clone();
                 let log = log.clone();
                 let command = command.clone();
                 let answer = peers.call_throttled(&node, &PeerCall::Do { log, epoch, hops: 0, command });
@@ -229,7 +230,12 @@ impl Router {
                     let answer = answer.await;
                     let is_throttled = matches!(answer, Ok((_, true)));
                     let answer = answer.map(|(answer, _)| answer);
-                    if !is_throttled {
+                    if is_throttled {
+                        router
+                            .fairness()
+                            .limiter
+                            .note_throttled_elsewhere(workspace, router.host().monotonic());
+                    } else {
                         timer.finish_remote(&router, &answer);
                     }
                     router.classify_remote(answer)

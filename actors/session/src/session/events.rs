@@ -3,9 +3,7 @@
 use super::candidates::StartPosition;
 use super::cursors::LiveEventAction;
 use super::pings::PingAction;
-use super::{
-    CatchUpRead, EndReason, PendingCommand, RECONNECT_URL_TICKS, REFUSED_PAUSE_MS, Session, ToSession,
-};
+use super::{CatchUpRead, EndReason, PendingCommand, RECONNECT_URL_TICKS, Session, ToSession};
 use crate::relocation::MOVED;
 use crate::shard::ShardMessage;
 use actors_channel::router::{RESENDS_MAX, back_off};
@@ -230,7 +228,10 @@ impl Session {
     }
 
     fn send_reply(&mut self, pending: PendingCommand, result: Result<CommandResult, Refusal>) {
-        self.must_pause |= matches!(result, Err(Refusal::Busy { retry_after_ms: REFUSED_PAUSE_MS.. }));
+        if let Err(refusal) = &result {
+            self.read_pause.note_refusal(refusal);
+        }
+
         let result = result.map_err(|refusal| pending.command.refused(refusal));
         if matches!(result, Err(Refusal::Unavailable(_) | Refusal::OutOfReach(_) | Refusal::Unknown)) {
             metrics::counter!("waggle_session_commands_total", "outcome" => "failed").increment(1);
