@@ -192,7 +192,10 @@ export class Page {
       location: { href: "http://localhost/", origin: "http://localhost", reload: () => page.reloadsRequested++ },
       localStorage: storage(),
       sessionStorage: storage(),
-      fetch: async (path: string, init?: RequestInit) => ({ json: () => page.fetch(path, init) }),
+      fetch: async (path: string, init?: RequestInit) => ({
+        headers: new Headers(),
+        json: () => page.fetch(path, init),
+      }),
       WebSocket: class extends EventTarget {
         private readonly frames: ClientFrame[] = [];
         constructor() {
