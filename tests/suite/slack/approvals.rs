@@ -136,13 +136,14 @@ const HIDDEN: &str = "not_authorized";
 
 /// A situation, the approved scope, and the outcome for each of [`GIVERS`]: `same` if the approval succeeds and the app
 /// gains nothing, `more` if it gains, or else the error.
-const CASES: [(&str, &str, [&str; 6]); 7] = [
+const CASES: [(&str, &str, [&str; 6]); 8] = [
     ("installed", "chat:write", ["same"; 6]),
     ("installed", "users:read", [NO, NO, SCOPE, "more", "more", "more"]),
     ("installed", "chat:write,groups:history", [NO, NO, SCOPE, HIDDEN, "more", "more"]),
     ("installed", "incoming-webhook", ["user_is_restricted", "more", SCOPE, "more", "more", "more"]),
     ("new domain", "links:read", ["same", "same", "same", HIDDEN, "more", "more"]),
     ("revoked", "chat:write", [NO, NO, SCOPE, "more", "more", "more"]),
+    ("revoked", "links:read", [NO, NO, SCOPE, HIDDEN, "more", "more"]),
     ("removed", "chat:write", [NO, NO, SCOPE, "more", "more", "more"]),
 ];
 

@@ -69,6 +69,30 @@ fn the_list_of_users_is_filtered_by_role() {
 }
 
 #[test]
+fn an_assignment_reactivates_nobody_if_it_fails_and_a_guest_only_for_the_named_channels() {
+    LocalNode::acme(async |node| {
+        let owner = owner(node).await;
+        let ann = node.person("ann").await;
+        let named = node.channel(&ann, "named").await;
+        node.channel(&ann, "former").await;
+        node.private_channel(&ann, "hidden").await;
+        node.operate("user.deactivate", json!({ "user": ann.id })).await;
+
+        let args = json!({ "user_id": ann.id, "is_restricted": true, "channel_ids": "CUNKNOWN" });
+        node.refuses(&owner, "admin.users.assign", args.clone(), "channel_not_found").await;
+        let listed = node.ok(&owner, "admin.users.list", json!({ "is_active": false })).await;
+        assert_eq!(listed["users"][0]["id"], ann.id);
+
+        node.ok(&owner, "admin.users.assign", args.with(json!({ "channel_ids": named }))).await;
+        let guest = SlackUser::holding(&json!(node.token("acme", "ann", json!({})).await));
+        let kinds = json!({ "types": "public_channel,private_channel" });
+        let listed = node.ok(&guest, "users.conversations", kinds).await;
+        let names: Vec<_> = elements(&listed["channels"]).map(|channel| text(&channel["name"])).collect();
+        assert_eq!(names, ["named"]);
+    });
+}
+
+#[test]
 fn a_filter_that_waggle_lacks_is_refused_unless_it_is_off() {
     LocalNode::acme(async |node| {
         let owner = owner(node).await;

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | Repeats scopes that a valid token of the bot has | Any person |
 //! | Installs the app, adds a scope or link domain, or replaces a revoked token | The right to install apps |
-//! | Lets the bot read more in its private conversations | Also membership of all those conversations |
+//! | Lets the app read more in its private conversations than it now can | Also membership of all those conversations |
 //! | Adds the bot to a webhook's channel | The right to invite to that channel |
 
 use super::OauthClient;
@@ -70,7 +70,15 @@ pub(super) async fn check_scopes(
         return Err(refusal);
     }
 
-    let reads_more = stored.is_some_and(|approved| reads_more(&approved, &client.app, scopes));
+    // A token that replaces a revoked one reads as much as one with new scopes.
+    let seeing: Vec<String> = scopes.iter().filter(|scope| !is_blind(scope)).cloned().collect();
+    let reads_more = match stored {
+        Some(approved) => {
+            reads_more(&approved, &client.app, &seeing)
+                || !holds(context, workspace, &client.bot, &seeing).await?
+        }
+        None => false,
+    };
     if reads_more && is_in_hidden_conversation(context, &me.login, &client.bot).await? {
         return Err(Failure::named(code::NOT_AUTHORIZED));
     }
@@ -86,14 +94,14 @@ async fn may_install(context: &Context, me: &Identity) -> Result<(), Failure> {
     if is_unlimited || own.has(INSTALL_SCOPE) { Ok(()) } else { Err(Failure::scope(INSTALL_SCOPE, own)) }
 }
 
-/// Returns whether these scopes show an app more of its bot's private conversations than was approved.
+fn is_blind(scope: &str) -> bool {
+    BLIND_SCOPES.iter().any(|start| scope.starts_with(start))
+}
+
+/// Returns whether these scopes show an app more than was approved.
 fn reads_more(approved: &App, defined: &App, scopes: &[String]) -> bool {
-    let is_blind = |scope: &str| BLIND_SCOPES.iter().any(|start| scope.starts_with(start));
     let has_new_domain = defined.unfurl_domains.iter().any(|one| !approved.unfurl_domains.contains(one));
-    scopes.iter().any(|scope| {
-        let is_new = !approved.scopes.contains(scope) || (scope == LINKS_SCOPE && has_new_domain);
-        is_new && !is_blind(scope)
-    })
+    scopes.iter().any(|scope| !approved.scopes.contains(scope) || (scope == LINKS_SCOPE && has_new_domain))
 }
 
 /// Returns whether the bot's valid tokens have all of these scopes.

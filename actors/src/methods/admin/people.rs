@@ -4,9 +4,14 @@ use super::{Page, bounded, change, for_each_user, list_page, run};
 use actors_accounts::first_channels;
 use actors_api::args::{Flag, Number, Required, RequiredText, TextList};
 use actors_api::{ApiResult, Call};
+use actors_context::Context;
+use actors_conversations::create_conversation;
+use actors_model::command::{Command, Operation};
 use actors_slack::failure::Failure;
 use actors_slack::json::{Object, object};
 use proto::code;
+use proto::id::{ConversationId, UserId};
+use proto::v1::ConversationKind;
 use serde_json::{Value, json};
 
 actors_api::api_args! {
@@ -142,20 +147,50 @@ pub(crate) async fn invite(call: &Call) -> ApiResult {
     change(call, "invitation.create", given).await
 }
 
-/// `admin.users.assign`: reactivates a user, and adds them to channels.
+/// `admin.users.assign`: reactivates a user, and adds them to channels. Whatever can be refused precedes the
+/// reactivation, so that a failed call gives no access.
 pub(crate) async fn assign(call: &Call) -> ApiResult {
     let args = Assign::parse(&call.args);
     let user = args.user_id.get()?;
     let is_guest = is_guest(&args.access)?;
-    let channels = bounded("channel_ids", args.access.channel_ids.read()?)?;
-    run(call, "user.reactivate", json!({ "user": user })).await?;
-    if is_guest {
-        run(call, "user.role", json!({ "user": user, "role": "guest" })).await?;
+
+    let mut channels = Vec::new();
+    for id in bounded("channel_ids", args.access.channel_ids.read()?)? {
+        let found = first_channels::find(&call.context, call.workspace(), Some(call.user()), &id).await?;
+        channels.push(found.ok_or_else(Failure::channel_not_found)?.0);
     }
+
+    if is_guest {
+        let assigned = run(call, "user.role", json!({ "user": user, "role": "guest" })).await?;
+        let guest = UserId::parse(assigned["id"].as_str().unwrap_or_default());
+        let guest = guest.map_err(|_| Failure::named(code::USER_NOT_FOUND))?;
+        let row = call.context.store.user(call.workspace(), &guest).await?.unwrap_or_default();
+        // In Slack, a deactivated user is in no channel.
+        if row.deactivated || args.access.is_ultra_restricted.get()? {
+            Box::pin(leave_other_channels(call, &guest, &channels)).await?;
+        }
+    }
+
+    run(call, "user.reactivate", json!({ "user": user })).await?;
     for channel in channels {
-        run(call, "channel.join", json!({ "user": user, "channel": channel })).await?;
+        run(call, "channel.join", json!({ "user": user, "channel": channel.as_str() })).await?;
     }
     Ok(Object::new())
+}
+
+/// Removes a guest from all channels but these, including those that the caller cannot see.
+async fn leave_other_channels(call: &Call, guest: &UserId, kept: &[ConversationId]) -> Result<(), Failure> {
+    let context = &call.context;
+    for (channel, joined) in context.all_joined(call.workspace(), guest).await? {
+        let is_channel = matches!(joined.kind(), ConversationKind::Public | ConversationKind::Private);
+        if is_channel && !joined.left && !kept.contains(&channel) {
+            let log = Context::conversation(call.workspace(), &channel);
+            let kick = Command::system("", Operation::Kick { user: guest.clone() });
+            let done = context.execute(log.clone(), kick).await?;
+            create_conversation::run_follow_ups(context, log, done).await?;
+        }
+    }
+    Ok(())
 }
 
 /// `admin.users.session.list`.
