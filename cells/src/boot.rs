@@ -21,7 +21,7 @@ mod storing_regions;
 use actors::node::clustered::ClusterHandles as Peers;
 use actors_store::link::{StoreLink, StoreServer};
 pub use cells_machine::data_directory::DataDirectory;
-use cells_machine::data_directory::STORE_FILE;
+use cells_machine::data_directory::{STORE_FILE, check_no_restore_is_unfinished};
 use cells_operator::OperatorService;
 pub use cells_telemetry::ready::ReadyInfo;
 use cluster_mode::ClusterMembership;
@@ -250,6 +250,7 @@ async fn open_stores(
     directory: &DataDirectory,
 ) -> Result<Stores, BootError> {
     let data = directory.path();
+    check_no_restore_is_unfinished(data).map_err(|why| DirectoryError::Unusable(data.to_owned(), why))?;
     let database = database::connect(host, config).await?;
 
     let mut store = None;

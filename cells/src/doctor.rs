@@ -37,7 +37,8 @@ impl Examiner for Surroundings {
     fn examine<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, Vec<Finding>> {
         Box::pin(async move {
             let of_url = Box::pin(proxy::check(node, &self.config, &self.own_url));
-            let of_machine = Box::pin(machine::check(&node.context.host, &self.config, &self.data));
+            let of_machine =
+                Box::pin(machine::check(&node.context.host, &self.config, &self.data, node.store_id()));
             let of_directories = Box::pin(directory::check(node));
             let (mut findings, of_machine, mail, of_directories) =
                 join4(of_url, of_machine, Box::pin(self.check_mail(node)), of_directories).await;

@@ -86,7 +86,7 @@ class Rotation(Installation):
         return name, done.stderr.decode()
 
     def kept(self) -> list[str]:
-        return sorted(os.listdir(self.backups))
+        return sorted(file.name for file in self.backups.iterdir())
 
     def test_the_timers_command_keeps_seven_backups(self) -> None:
         unit = (TOP / "cells/package/waggle-backup.service").read_text()
@@ -151,6 +151,37 @@ class Rotation(Installation):
         self.assert_finding(self.server.doctor()["files"], "problem", "missing or cut")
         self.assertEqual(self.download(file)[0], 404)
 
+    def test_a_damaged_backup_does_not_displace_the_last_complete_one(self) -> None:
+        self.upload("quince")
+        intact, damaged = (self.night()[0] for _ in range(2))
+        path = self.backups / damaged
+        path.write_bytes(path.read_bytes().replace(b"quince", b"quincy"))
+        self.copies_of("quince")[0].unlink()
+
+        nights = [self.night() for _ in range(3)]
+        self.assertEqual(self.kept(), [intact, damaged, nights[1][0], nights[2][0]])
+        self.assertIn("unreadable", nights[2][1])
+
+    def test_an_upload_is_not_replaced_by_a_damaged_copy_of_its_content(self) -> None:
+        self.upload("quince")
+        self.copies_of("quince")[0].write_text("quincy")
+        self.assertEqual(self.download(self.upload("quince")), (200, "quince"))
+
+    def test_two_servers_save_into_one_folder_at_once(self) -> None:
+        command = [binary(), "admin", "backup", self.backups, "--keep", "2", "--node"]
+        running = [subprocess.Popen([*command, node.data]) for node in (self.server, self.node())]
+        self.assertEqual([process.wait(STEP_MAX_S) for process in running], [0, 0])
+        self.assertEqual(len(self.kept()), 2)
+
+    def test_doctor_credits_no_changed_backup_and_none_of_another_store(self) -> None:
+        self.server.admin("backup", str(self.backups), "--keep", "2")
+        other = self.node()
+        shutil.copy(self.server.data / "last-backup.json", other.data)
+        self.assert_finding(other.doctor()["backup"], "warning", "of another store")
+
+        os.utime(self.backups / self.kept()[0], (0, 0))
+        self.assert_finding(self.server.doctor()["backup"], "warning", "written to afterwards")
+
     def test_backups_from_the_future_displace_none(self) -> None:
         future = [self.night(year=2999)[0] for _ in range(2)]
         nights = [self.night() for _ in range(3)]
@@ -199,10 +230,28 @@ class FileStorage(Installation):
         other.stop()
         self.restart_with(foreign)
         self.assert_refused("belongs to another store")
+        self.assertIn(b"another store's mark", self.server.run("cluster", "adopt-files").stderr)
+        self.assert_refused("belongs to another store")
 
         self.restart_with(volume)
         self.assertEqual(self.download(file), (200, "quince"))
         self.assertEqual(self.download(self.upload("medlar")), (200, "medlar"))
+
+    def test_an_upload_fails_at_once_when_the_volume_goes(self) -> None:
+        self.upload("quince")
+        self.uploads.rename(self.folder() / "volume")
+        self.uploads.mkdir()
+        with self.assertRaises(SlackApiError):
+            self.upload("would vanish")
+
+    def test_doctor_misses_neither_the_oldest_file_nor_a_scanner_that_is_down(self) -> None:
+        for number in range(18):
+            self.upload(f"file {number}")
+        self.copies_of("file 0")[0].unlink()
+        self.assert_finding(self.server.doctor()["files"], "problem", "missing or cut")
+
+        scanned = self.node(f"files.scanner={self.folder()}/clamd.sock")
+        self.assert_finding(scanned.doctor()["scanner"], "problem", "scan failed")
 
     def test_an_operator_adopts_an_empty_volume_after_a_loss(self) -> None:
         file = self.upload("quince")
@@ -242,6 +291,21 @@ class Restores(Installation):
         self.assertEqual(summary(self.backup())["lost_since_us"], summary(first)["created_us"])
         self.server.cluster("confirm-restore")
         self.assertNotIn("lost_since_us", summary(self.backup()))
+
+    def test_no_node_starts_after_an_interrupted_restore(self) -> None:
+        backup = self.backup()
+        self.server.stop()
+        shutil.rmtree(self.server.data)
+        self.server.data.mkdir()
+        (self.server.data / "store.redb.restoring").touch()
+        for command in ("serve", "up"):
+            words = [binary(), command, "--data", self.server.data, "--listen", "127.0.0.1:0"]
+            refused = subprocess.run(words, capture_output=True, timeout=STEP_MAX_S)
+            self.assertIn(b"a restore into it was interrupted", refused.stderr)
+
+        self.server.admin("restore", str(backup), "--data", str(self.server.data), *self.flags())
+        self.server.start(*self.flags())
+        self.assertEqual(self.web.conversations_history(channel=self.channel)["messages"][0]["text"], "kept")
 
     def test_another_stores_file_storage_is_refused(self) -> None:
         self.upload("quince")

@@ -140,7 +140,7 @@ class Doctor(HostingTest):
         node = self.node()
         findings = node.doctor()
         listed = re.findall(r"^\| `(\w+)` \|", (TOP / "docs/operating/doctor.md").read_text(), re.MULTILINE)
-        self.assertEqual(sorted([*findings, "restore", "directory"]), sorted(listed))
+        self.assertEqual(sorted([*findings, "restore", "directory", "scanner", "cdn"]), sorted(listed))
         for check in ("websocket", "body_limit", "client_address", "file_caching", "memory", "store", "files"):
             self.assertEqual(findings[check]["status"], "ok", findings[check])
         self.assert_finding(findings["public_url"], "warning", "actors.public_url")

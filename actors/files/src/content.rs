@@ -17,8 +17,10 @@ use super::{BlobNames, FileStore, text, thumbs};
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
+use futures::StreamExt;
 use proto::id::{FileId, WorkspaceId};
 use proto::v1::{File, FileRecord};
+use sha2::{Digest, Sha256};
 
 /// Maximum number of races that an upload may lose before it keeps its own copy.
 const ATTEMPTS_MAX: usize = 4;
@@ -53,11 +55,10 @@ pub(super) async fn find_holder(
                 return Ok(None);
             }
         } else if contents.listed(&file.sha256).await? == listed {
-            let there = store.blobs.read(&BlobNames::new(workspace, holder).original(), Some(0..0)).await?;
-            if there.is_some_and(|there| there.size == file.size) {
+            if contents.is_intact(holder, file).await? {
                 return Ok(listed);
             }
-            // The content is lost, or a backup left it out.
+            // The content is lost or damaged, or a backup left it out.
             listing.remove(context, "").await?;
         }
     }
@@ -128,6 +129,19 @@ impl Contents<'_> {
     async fn listed(&self, sha256: &str) -> Result<Option<FileId>, Failure> {
         let record = Table::Contents.rows(self.workspace, sha256).get(&*self.context.store, "").await?;
         Ok(record.and_then(|record| FileId::parse(&record.file).ok()))
+    }
+
+    /// Returns whether a holder's stored content is that of a file. It reads all of it, because the file's own copy is
+    /// removed on this evidence.
+    async fn is_intact(&self, holder: &FileId, file: &File) -> Result<bool, BlobError> {
+        let stored = self.store.blobs.read(&BlobNames::new(self.workspace, holder).original(), None).await?;
+        let Some(mut stored) = stored.filter(|stored| stored.size == file.size) else { return Ok(false) };
+
+        let mut digest = Sha256::new();
+        while let Some(piece) = stored.pieces.next().await {
+            digest.update(piece?);
+        }
+        Ok(hex::encode(digest.finalize()) == file.sha256)
     }
 
     /// Adds a reference. The row in [`Table::Holders`] comes first, so that a release finds every reference.

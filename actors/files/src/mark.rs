@@ -99,14 +99,19 @@ impl Evidence<'_> {
 
     /// Returns the sentence about a storage that is not the store's.
     fn refusal(self) -> String {
-        let (finding, remedy) = match self.mark {
-            None if self.claim.is_none() => ("lacks the store's files", "Mount its volume"),
-            None => ("lacks the store's mark", "Mount its volume"),
-            Some(_) => ("belongs to another store", "Check that the store's volume is mounted"),
+        const ADOPT: &str = "To use it as it is, run: waggle cluster adopt-files";
+        let (finding, check, last_resort) = match self.mark {
+            None if self.claim.is_none() => ("lacks the store's files", "Mount its volume", ADOPT),
+            None => ("lacks the store's mark", "Mount its volume", ADOPT),
+            Some(_) => (
+                "belongs to another store",
+                "Check that the store's volume is mounted",
+                "If no other store uses it any more, remove its file waggle-store, and run: waggle cluster adopt-files",
+            ),
         };
         format!(
-            "the file storage {} {finding}, so files are neither stored nor deleted. {remedy}, or correct \
-             files.folder or files.store. To use it as it is, run: waggle cluster adopt-files",
+            "the file storage {} {finding}, so files are neither stored nor deleted. {check}, or correct \
+             files.folder or files.store. {last_resort}",
             self.location
         )
     }

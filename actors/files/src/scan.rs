@@ -3,9 +3,12 @@
 pub use actors_files_contract::scan::{ScanError, Scanner, Verdict};
 
 use super::FileStore;
+use super::blobs::BlobReader;
 use super::pipeline::Pipeline;
 use actors_context::Context;
 use actors_slack::failure::Failure;
+use bytes::Bytes;
+use futures::{StreamExt, stream};
 use proto::code;
 use proto::refusal::Refusal;
 use proto::v1::{File, FileScan};
@@ -46,6 +49,15 @@ pub(super) async fn scan_blob(
     };
     metrics::counter!("waggle_file_scans_total", "result" => result).increment(1);
     verdict
+}
+
+/// Has a few harmless bytes scanned, to see whether the scanner works. Returns `None` without a scanner.
+#[doc(hidden)]
+#[cluster::boxed]
+pub async fn try_scanner(store: &FileStore) -> Option<Result<Verdict, ScanError>> {
+    let content = Bytes::from_static(b"waggle doctor");
+    let reader = BlobReader { size: content.len() as u64, pieces: stream::iter([Ok(content)]).boxed() };
+    Some(store.options().scanner.as_ref()?.scan(reader).await)
 }
 
 /// Scans an uploaded profile photo while its caller waits. Does nothing without a scanner.

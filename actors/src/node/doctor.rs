@@ -6,8 +6,9 @@ use super::health::{Sentence, Topic};
 use actors_admin::{AdminError, arguments, define_commands, define_results};
 use actors_channel::extensions::Service;
 use actors_files::mark::CheckedStorage;
+use actors_files::scan::{ScanError, Verdict, try_scanner};
 use actors_store::identity::StoreIdentity;
-use futures::future::{BoxFuture, OptionFuture, join4};
+use futures::future::{BoxFuture, OptionFuture, join5};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
@@ -126,8 +127,9 @@ impl Doctor {
         let examined = OptionFuture::from(examiner.as_ref().map(|examiner| examiner.examine(node)));
         let store = Box::pin(check_store(node));
         let files = Box::pin(check_files(node));
-        let (examined, store, files, health) =
-            join4(examined, store, files, Box::pin(check_health(node))).await;
+        let pipeline = Box::pin(check_pipeline(node));
+        let (examined, store, files, pipeline, health) =
+            join5(examined, store, files, pipeline, Box::pin(check_health(node))).await;
 
         let mut findings = examined.unwrap_or_default();
         findings.extend([
@@ -138,6 +140,7 @@ impl Doctor {
                 "the nodes, cells and regions reach each other, and every slot has an owner",
             ),
         ]);
+        findings.extend(pipeline);
         // An issue replaces the results of the same check that have found nothing.
         let is_harmless = |own: &Finding| matches!(own.status, Status::Ok | Status::Skipped);
         findings.retain(|own| !is_harmless(own) || health.iter().all(|issue| issue.check != own.check));
@@ -199,6 +202,27 @@ async fn check_files(node: &Node) -> Finding {
             ),
         },
     }
+}
+
+/// Checks the virus scanner and the CDN, if they are set.
+async fn check_pipeline(node: &Node) -> Vec<Finding> {
+    const SCANNER: &str = "scanner";
+    let mut findings = Vec::new();
+    let Some(store) = node.context.files.store() else { return findings };
+
+    let remedy = "Start the scanner, or correct files.scanner. New uploads cannot be opened until it works";
+    let verdict = node.context.host.timeout(FILES_TIMEOUT, try_scanner(store)).await;
+    match verdict.unwrap_or(Some(Err(ScanError::TimedOut))) {
+        None => {}
+        Some(Ok(Verdict::Clean)) => findings.push(Finding::ok(SCANNER, "it has passed a harmless file")),
+        Some(Ok(_)) => findings.push(Finding::problem(SCANNER, "it has rejected a harmless file", remedy)),
+        Some(Err(error)) => findings.push(Finding::problem(SCANNER, error.to_string(), remedy)),
+    }
+
+    if store.options().cdn.is_some() {
+        findings.push(Finding::skipped("cdn", "the node does not call it; open a file in a browser"));
+    }
+    findings
 }
 
 /// Returns the issues and warnings of `cluster health`. Most of them contain their own remedy.

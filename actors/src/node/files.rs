@@ -31,8 +31,8 @@ define_commands! {
 }
 
 arguments! {
-    /// Make the node's folder or bucket the store's file storage, although it is empty or was another store's. Files
-    /// that it lacks stay missing.
+    /// Make the node's folder or bucket the store's file storage, although it lacks the store's files. They stay
+    /// missing. One that belongs to another store is refused.
     pub struct AdoptFiles {}
 
     /// Run the jobs again that were set aside because their node died twice while they ran.

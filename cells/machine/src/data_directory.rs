@@ -9,6 +9,9 @@ use std::{
 
 /// Name of the store's file in the data directory.
 pub const STORE_FILE: &str = "store.redb";
+/// Name of the file that exists while a restore runs. It becomes the store's file, unless the store is a database.
+#[doc(hidden)]
+pub const RESTORING_FILE: &str = "store.redb.restoring";
 /// Name of the lock file, which contains the lock holder's process id.
 #[doc(hidden)]
 pub const LOCK_FILE: &str = "lock";
@@ -30,6 +33,18 @@ pub enum DirectoryError {
         /// The lock holder's process id, if the lock file contains one.
         pid: Option<u32>,
     },
+}
+
+/// Fails if a restore into the directory was interrupted. A node would start with an empty store.
+#[doc(hidden)]
+pub fn check_no_restore_is_unfinished(directory: &Path) -> io::Result<()> {
+    if !directory.join(RESTORING_FILE).exists() || directory.join(STORE_FILE).exists() {
+        return Ok(());
+    }
+    Err(io::Error::other(format!(
+        "a restore into it was interrupted. Run `waggle admin restore` again, or remove the file {RESTORING_FILE} to \
+         start without that backup"
+    )))
 }
 
 /// A locked data directory. The lock is released when the process exits, even after a crash.

@@ -43,7 +43,7 @@ enum SpecialCommand {
     /// Inspect the stored data, and maintain the database.
     #[command(subcommand)]
     Store(DatabaseCommand),
-    /// Import an export of Slack or Mattermost. Existing data is left unchanged.
+    /// Import an export of Slack or Mattermost. A later export also applies departures, deactivations and edits.
     Import(Import),
     /// Export a workspace in Slack's export format.
     Export(Export),
@@ -65,7 +65,7 @@ impl SpecialCommand {
             Self::Import(import) => import.run(node, json),
             Self::Export(export) => export.run(node, json),
             Self::Backup(backup) => backup.run(node, json),
-            Self::Restore(restore) => restore.run(json),
+            Self::Restore(restore) => restore.run(node.as_deref(), json),
         }
     }
 }

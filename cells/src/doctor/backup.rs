@@ -18,12 +18,17 @@ const NIGHTLY: &str =
     "Run `waggle admin backup` every night. With the package: systemctl enable --now waggle-backup.timer";
 const REPEAT: &str = "Take a new backup";
 
-pub(super) fn check(data: &Path, has_database: bool, now_us: Micros) -> Finding {
+pub(super) fn check(data: &Path, has_database: bool, store_id: Option<u64>, now_us: Micros) -> Finding {
     // The backup of `waggle up` is recorded in the directory that holds those of its nodes.
     let of_up = data.parent().filter(|parent| parent.join(cells_operator::SOCKET_FILE).exists());
     let record = [data].into_iter().chain(of_up).find_map(|directory| last::read(directory).transpose());
 
     match record {
+        Some(Ok(last)) if is_of_another_store(&last, store_id) => Finding::warning(
+            CHECK,
+            "the last backup is of another store, or from before a restore of this one",
+            format!("If there was no restore, check that the data volume is mounted. {REPEAT}"),
+        ),
         Some(Ok(last)) => judge(&last, now_us),
         Some(Err(error)) => Finding::warning(CHECK, format!("its record cannot be read: {error}"), REPEAT),
         None if has_database => {
@@ -34,6 +39,11 @@ pub(super) fn check(data: &Path, has_database: bool, now_us: Micros) -> Finding 
         }
         None => Finding::warning(CHECK, "no backup of this data directory is known", NIGHTLY),
     }
+}
+
+fn is_of_another_store(last: &LastBackup, store_id: Option<u64>) -> bool {
+    let recorded = last.store.as_deref().and_then(|store| u64::from_str_radix(store, 16).ok());
+    recorded.zip(store_id).is_some_and(|(recorded, own)| recorded != own)
 }
 
 fn judge(last: &LastBackup, now_us: Micros) -> Finding {
@@ -69,10 +79,17 @@ fn judge(last: &LastBackup, now_us: Micros) -> Finding {
 fn judge_archive(archive: &Archive, aged: &str) -> Finding {
     let path = archive.path.display();
     match archive.path.metadata() {
-        Ok(file) if file.len() == archive.bytes => {
-            Finding::ok(CHECK, format!("{aged}, complete, and at {path}"))
+        Ok(file) if file.len() != archive.bytes => {
+            Finding::problem(CHECK, format!("{aged}, but the size of {path} has changed"), REPEAT)
         }
-        Ok(_) => Finding::problem(CHECK, format!("{aged}, but the size of {path} has changed"), REPEAT),
+        Ok(file) if archive.modified.is_some() && archive.modified != file.modified().ok() => {
+            Finding::warning(
+                CHECK,
+                format!("{aged}, but {path} was written to afterwards"),
+                "Check it with `waggle admin restore --dry-run`, or take a new backup",
+            )
+        }
+        Ok(_) => Finding::ok(CHECK, format!("{aged}, was complete when it was saved, and is at {path}")),
         Err(error) if error.kind() != ErrorKind::NotFound => {
             Finding::skipped(CHECK, format!("{aged}, but the node cannot look for it at {path}: {error}"))
         }

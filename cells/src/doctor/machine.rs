@@ -24,7 +24,12 @@ const DISK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum time for which systemd is asked about the clock.
 const SYSTEMD_TIMEOUT: Duration = Duration::from_secs(3);
 
-pub(super) async fn check(host: &Host, config: &Settings, data: &Path) -> Vec<Finding> {
+pub(super) async fn check(
+    host: &Host,
+    config: &Settings,
+    data: &Path,
+    store_id: Option<u64>,
+) -> Vec<Finding> {
     let mut folders = vec![data.to_owned()];
     folders.extend(
         config.files_folder(data).filter(|files| config.files.store.is_empty() && !files.starts_with(data)),
@@ -38,7 +43,7 @@ pub(super) async fn check(host: &Host, config: &Settings, data: &Path) -> Vec<Fi
     checks.extend(folders.into_iter().map(|folder| blocking(host, "disk", move || check_disk(&folder))));
     checks.push(blocking(host, "memory", move || check_memory(&inside)));
     checks.push(blocking(host, "file_limit", check_file_limit));
-    checks.push(blocking(host, "backup", move || backup::check(&data, has_database, now_us)));
+    checks.push(blocking(host, "backup", move || backup::check(&data, has_database, store_id, now_us)));
     join_all(checks).await
 }
 

@@ -4,6 +4,7 @@
 use super::metrics_address::{METRICS_SETTING, metrics_address};
 use super::topology::{LocalNode, STORE_CELL, Topology, region_name};
 use cells_config::{Bootstrap, OWN_URL, ROLES};
+use cells_machine::data_directory::check_no_restore_is_unfinished;
 use cells_machine::database_marker::DatabaseMarker;
 use cells_telemetry::ready::NodeReady;
 use cells_transport::credentials::folder;
@@ -116,6 +117,9 @@ impl ClusterPlan {
         let moved = root.join(STORE).join(STANDALONE_STORE_FILE);
         if alone.exists() && topology.any_database().is_none() {
             return Err(PlanError::Alone(alone, moved));
+        }
+        if !moved.exists() {
+            check_no_restore_is_unfinished(root).map_err(|why| PlanError::File(root.to_owned(), why))?;
         }
         let store = topology.process_name(STORE);
         let first_node = root.join(topology.process_name(FIRST_NODE));

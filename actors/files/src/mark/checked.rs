@@ -1,12 +1,12 @@
 //! A file storage that works only while it has the store's mark.
 //!
 //! Owns: the node's knowledge of the store's claim, and the job that repeats the check.
-//! Promises: a change is made only if the mark was seen within [`FRESH`]. A blob is reported missing only from the
-//! right storage.
+//! Promises: a change is made only if the mark was seen within [`FRESH`]. An upload gets its final name only if the
+//! mark is there afterwards. A blob is reported missing only from the right storage.
 //! May lose: nothing. The mark and the claim are read again after a start.
 //! Never does: change or remove a mark.
 
-use super::{Claim, Evidence, sample};
+use super::{Claim, Evidence, MARK_BLOB, sample};
 use crate::blobs::{BlobError, BlobFuture, BlobReader, BlobStore, BlobWriter};
 use crate::{FILES_FOLDER, UPLOADS_FOLDER};
 use actors_channel::extensions::Service;
@@ -156,7 +156,8 @@ impl CheckedStorage {
         Ok(())
     }
 
-    /// Makes the storage the store's, whatever it holds.
+    /// Makes the storage the store's, whatever it lacks. One with another store's mark must have this store's files,
+    /// because that store may still use it, and each store removes the files that it does not know.
     #[cluster::boxed]
     pub async fn adopt(&self) -> Result<(), BlobError> {
         let mut state = self.0.state.lock().await;
@@ -166,6 +167,15 @@ impl CheckedStorage {
             claim => claim.map_err(store_failed)?.map(|claim| claim.mark),
         };
         state.last = None;
+
+        let mark = super::read(&*self.0.blobs).await?;
+        let is_foreign = mark.is_some() && mark != state.claimed && mark != Some(self.identity());
+        if is_foreign && Box::pin(self.has_files(&mut state)).await? != Some(true) {
+            return Err(BlobError::Broken(format!(
+                "it has another store's mark, and not this store's files. If no other store uses it any more, remove \
+                 its file {MARK_BLOB}, and repeat the command"
+            )));
+        }
         self.claim(&mut state).await
     }
 
@@ -252,10 +262,25 @@ impl BlobStore for CheckedStorage {
         .boxed()
     }
 
+    /// This completes an upload, which must fail if the volume has gone since the last check.
     fn rename(&self, from: &str, to: &str) -> BlobFuture<bool> {
         let from = from.to_owned();
         let to = to.to_owned();
-        self.checked(move |blobs| blobs.rename(&from, &to))
+        let renaming = self.checked(move |blobs| blobs.rename(&from, &to));
+        let this = self.clone();
+        async move {
+            let is_renamed = renaming.await?;
+            let mark = super::read(&*this.0.blobs).await?;
+
+            let mut state = this.0.state.lock().await;
+            if mark != state.claimed {
+                state.last = None;
+                drop(state);
+                this.check().await?;
+            }
+            Ok(is_renamed)
+        }
+        .boxed()
     }
 
     fn remove(&self, name: &str) -> BlobFuture<()> {

@@ -8,9 +8,9 @@ use proto::v1::ItemKind;
 use proto::v1::item_row::What;
 use std::collections::BTreeMap;
 
-/// The size of a sample, and the number of one user's newest files in it.
-const BLOBS_MAX: usize = 32;
-const FILES_PER_USER: usize = 8;
+/// The size of a sample, and the number of one user's files in it.
+const BLOBS_MAX: usize = 64;
+const FILES_PER_USER: usize = 16;
 /// Maximum number of workspaces and users that are searched. A store without a file among them counts as having none.
 const READS_MAX: usize = 2000;
 
@@ -45,7 +45,14 @@ pub(super) async fn blobs(context: &Context) -> Result<Sample, StoreError> {
                 names.extend(inventory::of_photo(&workspace, &user, &row).pop().map(|name| (name, None)));
 
                 let log = LogId::of_user(&workspace, &user);
-                for (_, item) in store.items(&log, ItemKind::File, None, FILES_PER_USER).await?.rows {
+                let files = store.items(&log, ItemKind::File, None, READ_ROWS_MAX).await?.rows;
+                // A loss often concerns one period, so the sample is spread over time.
+                let step = files.len().div_ceil(FILES_PER_USER).max(1);
+                let oldest = files.len().saturating_sub(1);
+                for (at, (_, item)) in files.into_iter().enumerate() {
+                    if at % step != 0 && at != oldest {
+                        continue;
+                    }
                     let Some(What::KeptFile(kept)) = item.what else { continue };
                     let recorded = kept.file.and_then(|file| Recorded::of(&workspace, &file));
                     names.extend(recorded.map(|(name, recorded)| (name, Some(recorded.size))));

@@ -8,6 +8,7 @@ use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 /// Name of the file in the data directory.
 const FILE: &str = "last-backup.json";
@@ -24,6 +25,9 @@ pub struct LastBackup {
     /// Its archive, unless that went to standard output.
     #[serde(default)]
     pub archive: Option<Archive>,
+    /// The identity of its store.
+    #[serde(default)]
+    pub store: Option<String>,
 }
 
 /// A saved archive.
@@ -34,6 +38,9 @@ pub struct Archive {
     pub path: PathBuf,
     /// Its size.
     pub bytes: u64,
+    /// The time of its last change.
+    #[serde(default)]
+    pub modified: Option<SystemTime>,
     /// Whether it is in a folder that `--keep` rotates. Any other archive may be meant to be moved away.
     pub is_rotated: bool,
 }
@@ -41,13 +48,19 @@ pub struct Archive {
 impl Archive {
     /// Describes a file.
     pub fn at(path: &Path, is_rotated: bool) -> io::Result<Self> {
-        Ok(Self { path: path.canonicalize()?, bytes: path.metadata()?.len(), is_rotated })
+        let file = path.metadata()?;
+        Ok(Self { path: path.canonicalize()?, bytes: file.len(), modified: file.modified().ok(), is_rotated })
     }
 }
 
 /// Records a backup. Root may do so for a node that runs as another user.
 pub fn record(data: &Path, summary: &Summary, archive: Option<Archive>) -> io::Result<()> {
-    let last = LastBackup { created_us: summary.created_us, warnings: summary.warnings.clone(), archive };
+    let last = LastBackup {
+        created_us: summary.created_us,
+        warnings: summary.warnings.clone(),
+        archive,
+        store: summary.store.clone(),
+    };
 
     // A new file and a rename follow no link that the directory's owner has put there.
     let partial = data.join(format!("{FILE}.{}.partial", std::process::id()));

@@ -1,7 +1,7 @@
 //! Verifies a backup, and restores it into a data directory that has no store, or into an empty database.
 //!
 //! Nothing is written until the whole archive has been verified. The store file gets its name last, so an interrupted
-//! restore leaves no store and can be run again.
+//! restore leaves no store and can be run again. No node starts in the directory meanwhile.
 
 mod files;
 
@@ -14,7 +14,7 @@ use actors_files::inventory::is_blob_name;
 use actors_files::mark::Claim;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use cells_config::Config;
-use cells_machine::data_directory::{DataDirectory, LOCK_FILE, STORE_FILE};
+use cells_machine::data_directory::{DataDirectory, LOCK_FILE, RESTORING_FILE, STORE_FILE};
 use cells_machine::database_marker::DatabaseMarker;
 use cells_machine::rehearsal_marker::RehearsalMarker;
 use cells_operator::caller::this_process;
@@ -26,8 +26,6 @@ use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 use zip::ZipArchive;
 
-/// Name of the store file while it is being restored.
-const PARTIAL_FILE: &str = "store.redb.restoring";
 /// Number of bytes of rows in one transaction.
 const TRANSACTION_BYTES: usize = 16 * 1024 * 1024;
 /// Maximum size of the manifest, in bytes. It names about ten million files.
@@ -182,6 +180,24 @@ impl Destination {
     }
 }
 
+/// The file that keeps a node from starting after a restore was interrupted. A restore that reports its end removes it.
+struct Unfinished(PathBuf);
+
+impl Unfinished {
+    fn begin(directory: &Path) -> Result<Self> {
+        let path = directory.join(RESTORING_FILE);
+        File::create(&path).with_context(|| format!("cannot create {}", path.display()))?;
+        File::open(directory)?.sync_all()?;
+        Ok(Self(path))
+    }
+}
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.0); // it may have become the store's file
+    }
+}
+
 /// Writes the files to the configured file storage, and then the store.
 #[cluster::boxed]
 pub async fn restore(
@@ -192,18 +208,15 @@ pub async fn restore(
 ) -> Result<()> {
     let data = destination.directory.path();
     backup.mark_directory(data, "")?;
+    let partial = Unfinished::begin(data)?;
     let claim = Box::pin(files::restore(host, backup, (data, config), progress)).await?;
 
-    let partial = destination.file(PARTIAL_FILE);
     // The file has the log of its identity, and so its last rollback.
     let renewal = Renewal::complete(None).after_restore(this_process(), backup.restored_with(claim));
-    let written = match backup.write_store(&partial, progress) {
-        Ok(()) => destination.install(host, &partial, renewal).await,
+    let written = match backup.write_store(&partial.0, progress) {
+        Ok(()) => destination.install(host, &partial.0, renewal).await,
         Err(error) => Err(error),
     };
-    if written.is_err() {
-        let _ = fs::remove_file(&partial); // the next attempt removes it too
-    }
     let file = written.context("cannot write the store; check the free space and run the command again")?;
     Box::pin(store_copy::audit::record_in_file(host, &file, "store.restore")).await;
     Ok(())
@@ -218,6 +231,7 @@ pub async fn restore_to_database(
 ) -> Result<()> {
     let directory = lock(&config.node.data)?;
     backup.mark_directory(directory.path(), &to.to_string())?;
+    let _unfinished = Unfinished::begin(directory.path())?;
     let claim = Box::pin(files::restore(host, backup, (directory.path(), &config.base), progress)).await?;
 
     let folder = WorkFolder::create(directory.path())?;

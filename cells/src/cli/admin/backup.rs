@@ -96,6 +96,7 @@ impl Backup {
     }
 
     fn save(&self, connect: impl FnOnce() -> Result<UnixStream>, data: &Path) -> Result<Summary> {
+        let _lock = self.keep.and_then(|_| backup_rotation::lock(&self.file));
         let file =
             if self.keep.is_some() { backup_rotation::new_path(&self.file)? } else { self.file.clone() };
         let mut summary = backup::save(connect, &file, &progress("saving")).context("no backup was saved")?;
@@ -138,8 +139,14 @@ fn record(data: &Path, summary: &mut Summary, archive: Option<Archive>) {
 }
 
 impl Restore {
-    pub(super) fn run(self, json: bool) -> Result<ExitCode, ExitCode> {
+    pub(super) fn run(self, node: Option<&Path>, json: bool) -> Result<ExitCode, ExitCode> {
         output::refuse_stdin(&self.file)?;
+        if node.is_some() && self.data.is_none() && self.store.is_none() && !self.dry_run {
+            eprintln!(
+                "waggle: warning: a restore ignores --node, and writes to the configured data directory or database. \
+                 Name another directory with --data"
+            );
+        }
         Ok(match self.dry_run {
             true => report(self.verify(), "verified", json, false),
             false => report(self.restore().context("the backup was not restored"), "restored", json, false),

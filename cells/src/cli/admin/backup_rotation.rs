@@ -2,18 +2,33 @@
 
 use anyhow::{Context, Result};
 use cells_data::backup::{self, Summary};
+use indicatif::ProgressBar;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// A backup's name, with its time in UTC. Such names sort by age.
 const NAME_FORMAT: &str = "waggle-%Y%m%dT%H%M%SZ.zip";
 
-/// Returns the path of a backup that is taken now.
+/// Waits until no other rotation uses the folder, and keeps it until the result is dropped. Some file systems have no
+/// locks; a backup then fails if its name is taken.
+pub(super) fn lock(folder: &Path) -> Option<File> {
+    File::open(folder).ok().filter(|folder| folder.lock().is_ok())
+}
+
+/// Returns the path of a backup that is taken now. If this second has one already, it waits for the next.
+#[allow(clippy::disallowed_methods, reason = "a CLI process has no `Host` to provide a clock")]
 pub(super) fn new_path(folder: &Path) -> Result<PathBuf> {
-    let now = Timestamp::from_microsecond(cells_machine::wall_clock_us().cast_signed())?;
-    Ok(folder.join(now.strftime(NAME_FORMAT).to_string()))
+    let of_now = || {
+        let now = Timestamp::from_microsecond(cells_machine::wall_clock_us().cast_signed())?;
+        anyhow::Ok(folder.join(now.strftime(NAME_FORMAT).to_string()))
+    };
+    if of_now()?.exists() {
+        std::thread::sleep(Duration::from_secs(1));
+    }
+    of_now()
 }
 
 fn is_backup(name: &str) -> bool {
@@ -32,15 +47,29 @@ fn gaps(summary: &Summary) -> u64 {
     if summary.warnings.is_empty() { 0 } else { summary.gaps.max(1) }
 }
 
-/// Returns the backups to remove. `earlier` has those of the same store before the new one, oldest first, each with its
-/// [`gaps`].
-fn surplus<'a>(earlier: &[(&'a str, u64)], new_gaps: u64, keep: usize) -> Vec<&'a str> {
-    let newest_with = |gaps_max: u64| earlier.iter().rposition(|(_, gaps)| *gaps <= gaps_max);
-    // Beside the newest complete one, the last from before a large loss stays, because the former may be years old.
-    let spared = if new_gaps == 0 { [None; 2] } else { [newest_with(0), newest_with(new_gaps / 2)] };
+/// Returns the backups that may have the last copy of something that the new one lacks: the newest complete one, and
+/// each later one after which more went missing. `earlier` has those of the same store before the new one, oldest
+/// first, each with its [`gaps`].
+fn spared<'a>(earlier: &[(&'a str, u64)], new_gaps: u64) -> Vec<&'a str> {
+    let mut spared = Vec::new();
+    let mut next_gaps = new_gaps;
+    for &(name, gaps) in earlier.iter().rev() {
+        if next_gaps == 0 {
+            break;
+        }
+        if gaps < next_gaps {
+            spared.push(name);
+        }
+        next_gaps = gaps;
+    }
+    spared
+}
 
-    let old = earlier.iter().enumerate().take(earlier.len().saturating_sub(keep.saturating_sub(1)));
-    old.filter(|(at, _)| !spared.contains(&Some(*at))).map(|(_, (name, _))| *name).collect()
+/// Returns the backups to remove.
+fn surplus<'a>(earlier: &[(&'a str, u64)], new_gaps: u64, keep: usize) -> Vec<&'a str> {
+    let spared = spared(earlier, new_gaps);
+    let old = earlier.iter().take(earlier.len().saturating_sub(keep.saturating_sub(1)));
+    old.map(|(name, _)| *name).filter(|name| !spared.contains(name)).collect()
 }
 
 /// Removes the surplus beside a new backup, which the caller has verified. Returns a note on each kind of backup that
@@ -66,6 +95,13 @@ pub(super) fn remove_surplus(new: &Path, keep: usize) -> Result<Vec<String>> {
         }
     }
 
+    // A damaged backup holds no copy of anything, so an earlier one takes its place.
+    let is_damaged = |name: &&str| backup::verify(&folder.join(name), &ProgressBar::hidden()).is_err();
+    while let Some(damaged) = spared(&earlier, gaps(&own)).into_iter().find(is_damaged) {
+        earlier.retain(|(name, _)| *name != damaged);
+        others.push(damaged);
+    }
+
     // A later partial file may belong to a backup that has not taken its lock yet.
     let partial =
         names.iter().map(String::as_str).filter(|name| *name < new_name && is_abandoned(folder, name));
@@ -87,11 +123,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_complete_backup_and_the_last_before_a_large_loss_stay() {
-        let earlier = [("a", 0), ("b", 0), ("c", 1), ("d", 2), ("e", 900), ("f", 901)];
+    fn the_newest_complete_backup_and_the_last_before_each_loss_stay() {
+        let earlier = [("a", 0), ("b", 0), ("c", 1), ("d", 1), ("e", 900), ("f", 900)];
         assert_eq!(surplus(&earlier, 0, 2), ["a", "b", "c", "d", "e"]);
         assert_eq!(surplus(&earlier, 902, 2), ["a", "c", "e"]);
-        assert_eq!(surplus(&earlier[..4], 2, 1), ["a", "d"]);
+        assert_eq!(surplus(&earlier[..4], 1, 1), ["a", "c", "d"]);
         assert_eq!(surplus(&earlier, 0, 7), [""; 0]);
     }
 
