@@ -144,6 +144,15 @@ class Accounts(WithChecks):
         handles = [self.company.sign_in(name) for name in ("ann", "bob", "cy", "dee")]
         self.assertEqual(handles, ["ann", "robert", NOT_LINKED, "cy"])
 
+    def test_a_newcomer_does_not_get_the_account_of_an_imported_leaver_with_the_same_address(self) -> None:
+        self.load(ann={"email": "ann@example.org", "auth_service": "ldap", "auth_data": "0f" * 16})
+        self.company.connect(self.slapd.url)
+        self.assertEqual(self.company.sign_in("ann"), NOT_LINKED)
+        self.assertIn("ann is gone from the directory", self.warnings("sync"))
+
+        self.company.admin("ldap", "link", "ann", "--name", "ann")
+        self.assertEqual(self.company.sign_in("ann"), "ann")
+
     def test_a_namesake_is_refused_until_an_owner_or_operator_links_the_account(self) -> None:
         olga = self.owner()
         for name in ("ann", "bob"):

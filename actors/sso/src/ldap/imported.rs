@@ -18,11 +18,35 @@ pub(super) fn records(tenant: Tenant<'_>) -> Records<'_, String> {
     Records::of_workspace(tenant.context, tenant.workspace, "ldap-import:")
 }
 
-/// A UUID has one key, whether it is written with dashes, with escapes or with neither.
-fn key(id: &str) -> String {
+/// Returns the key of each account that was imported with a UUID, by the account's id.
+pub(super) fn uuids(tenant: Tenant<'_>) -> Records<'_, String> {
+    Records::of_workspace(tenant.context, tenant.workspace, "ldap-import-uuid:")
+}
+
+/// Returns the digits of a UUID, whether it is written with dashes, with escapes or with neither.
+fn uuid_digits(id: &str) -> Option<String> {
     let digits = id.replace(['-', '\\'], "");
     let is_uuid = digits.len() == 2 * UUID_BYTES && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
-    auth::hash(&fold(if is_uuid { &digits } else { id }))
+    is_uuid.then_some(digits)
+}
+
+fn key(id: &str) -> String {
+    auth::hash(&fold(uuid_digits(id).as_deref().unwrap_or(id)))
+}
+
+/// Returns whether an entry's id is a UUID, so that it can be compared with an imported one.
+pub(super) fn has_uuid(person: &Person) -> bool {
+    let id = person.raw_id();
+    match String::from_utf8(id) {
+        Ok(text) => uuid_digits(&text).is_some(),
+        Err(binary) => binary.as_bytes().len() == UUID_BYTES,
+    }
+}
+
+/// Returns whether an account was imported with the UUID of another entry.
+pub(super) async fn is_anothers(tenant: Tenant<'_>, user: &UserId, person: &Person) -> Result<bool, Refusal> {
+    let Some(imported) = uuids(tenant).get(user.as_str()).await? else { return Ok(false) };
+    Ok(has_uuid(person) && keys(person).iter().all(|(key, _)| *key != imported))
 }
 
 /// Returns the keys that an export may have for a person, each with whether it stands for the immutable id.
@@ -54,7 +78,11 @@ pub async fn remember<'a>(
     (workspace, user): (&'a WorkspaceId, &'a UserId),
     id: &'a str,
 ) -> Result<(), Refusal> {
-    records(Tenant { context, workspace }).about(user).add(&key(id), &user.to_string()).await.map(drop)
+    let tenant = Tenant { context, workspace };
+    if uuid_digits(id).is_some() {
+        uuids(tenant).about(user).add(user.as_str(), &key(id)).await?;
+    }
+    records(tenant).about(user).add(&key(id), &user.to_string()).await.map(drop)
 }
 
 #[cfg(test)]

@@ -96,7 +96,10 @@ async fn candidates(
         // An administrator can put any address into a profile. This one is verified, or is the account's first.
         let intact =
             account::address_if_intact(context, (workspace, &candidate.user), &candidate.row).await?;
-        candidate.is_proven = is_own && intact.is_some_and(|intact| fold(&intact.text) == *address);
+        // A newcomer can get the address of someone who has left since the export.
+        candidate.is_proven = is_own
+            && intact.is_some_and(|intact| fold(&intact.text) == *address)
+            && !imported::is_anothers(tenant, &candidate.user, person).await?;
         found.push(candidate);
     }
 

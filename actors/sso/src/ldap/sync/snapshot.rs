@@ -106,6 +106,7 @@ pub(super) async fn read(
     let links = identities::hashes(tenant, &settings.issuer).await?;
     let mut records = synced(tenant).all().await?;
     let imported = imported::records(tenant).all().await?;
+    let with_uuid = imported::uuids(tenant).all().await?;
     let filled = if options.accepts_drop { None } else { filled_groups(tenant).get("").await? };
     let taken: BTreeSet<String> = rows.iter().map(|(_, row)| fold(&row.email)).collect();
     rows.retain(|(_, row)| people::is_person(row));
@@ -118,6 +119,7 @@ pub(super) async fn read(
     let people = &directory.listing.people;
 
     let mut matcher = Matcher::new(people, &imported);
+    let has_uuids = people.iter().any(imported::has_uuid);
     let mut accounts = Vec::new();
     let mut unlinked = Vec::new();
     for (id, row) in rows {
@@ -130,8 +132,11 @@ pub(super) async fn read(
             match Box::pin(matcher.entry_for_link((tenant, settings), &id, &entries)).await? {
                 Some(at) => accounts.push(describe((id, row, None), Some(at), &directory, &matcher, &taken)),
                 None => {
-                    let person = entries.first().map(|at| people[*at].clone());
-                    unlinked.push(Unlinked { id, name: row.name, synced, person });
+                    let is_uuid_missing = has_uuids
+                        && with_uuid.contains_key(id.as_str())
+                        && !matcher.by_imported_user.contains_key(id.as_str());
+                    let person = entries.first().filter(|_| !is_uuid_missing).map(|at| people[*at].clone());
+                    unlinked.push(Unlinked { id, name: row.name, synced, person, is_uuid_missing });
                 }
             }
         }

@@ -2,7 +2,7 @@
 
 use super::{Synced, synced};
 use crate::ldap::person::Person;
-use crate::ldap::{Error, owners};
+use crate::ldap::{Error, imported, owners};
 use crate::scim::Tenant;
 use proto::id::UserId;
 use proto::refusal::Refusal;
@@ -26,6 +26,8 @@ pub(super) struct Unlinked {
     pub(super) synced: Synced,
     /// The entry that seems to be its person's. An enabled one is preferred.
     pub(super) person: Option<Person>,
+    /// Whether it was imported with a UUID that no entry has.
+    pub(super) is_uuid_missing: bool,
 }
 
 impl Unlinked {
@@ -35,6 +37,7 @@ impl Unlinked {
             (_, Sighting::Dismissed) => return None,
             (Some(person), _) if person.is_disabled() => "is disabled in",
             (None, Sighting::Seen) => "is gone from",
+            (None, _) if self.is_uuid_missing => "is gone from",
             _ => return None,
         };
         let name = &self.name;
@@ -72,7 +75,8 @@ impl Unlinked {
 /// Forgets what the syncs know of an account, and ends the warning that its entry has left.
 pub(in crate::ldap) async fn dismiss(tenant: Tenant<'_>, user: &UserId) -> Result<(), Refusal> {
     let records = synced(tenant).about(user);
-    if records.get(user.as_str()).await?.is_none() {
+    let has_uuid = imported::uuids(tenant).get(user.as_str()).await?.is_some();
+    if !has_uuid && records.get(user.as_str()).await?.is_none() {
         return Ok(());
     }
     records.put(user.as_str(), &Synced { sighting: Sighting::Dismissed, ..Synced::default() }).await
