@@ -165,10 +165,107 @@ class Cases(Readers):
         self.assert_nothing_new(self.run_import(export))
         self.assertTrue(self.conversations("bob")["plaza"]["is_member"])
 
-    def test_a_second_team_in_the_workspace_deactivates_nobody(self) -> None:
+    def test_a_second_team_in_the_workspace_needs_consent_and_deactivates_nobody(self) -> None:
         export = [*BASE, channel("far", team="south"), user("sue", "far", team="south"), post("ann", "hello", 0)]
-        for team in ("north", "south", "north"):
-            self.assertNotIn("deactivations", self.run_import(export, "--team", team))
+        self.run_import(export, "--team", "north")
+        self.assertIn("--widen-access", self.refusal(export, "--team", "south"))
+        for flags in (["south", "--widen-access"], ["north"], ["south"]):
+            self.assertNotIn("deactivations", self.run_import(export, "--team", *flags))
+
+    def test_an_account_follows_its_person_to_a_new_address(self) -> None:
+        self.run_import([*BASE, post("ann", "hello", 0)])
+        later = [*BASE[:2], user("ann", "plaza", email="new@example.org"), BASE[3], post("ann", "hello", 0)]
+        self.assertEqual(self.run_import(later)["address changes"]["new"], 1)
+        self.assertEqual(self.accounts()["ann"]["email"], "new@example.org")
+        self.assert_nothing_new(self.run_import(later))
+
+    def test_a_renamed_person_is_recognised_without_stored_posts(self) -> None:
+        def export(silent: str, author: str) -> list[dict]:
+            provider = {"auth_service": "gitlab", "auth_data": "4711"}
+            return [*BASE, channel("old"), user(silent, **provider), user(author), post(author, "hello", 0, "old")]
+
+        self.run_import(export("cy", "dee"))
+        self.admin("channel", "delete", "old", "--confirm", "old")
+        self.assertEqual(self.run_import(export("eve", "fay"))["users"], {"new": 0, "known": 4})
+
+    def test_a_renamed_channel_with_an_edited_first_post_is_not_doubled(self) -> None:
+        for at, kind in enumerate("OP"):
+
+            def export(name: str, first: str, at: int = at, kind: str = kind) -> list[dict]:
+                posts = [post("ann", first, at, name), post("ann", "second", 1000 + at, name)]
+                return [channel(name, kind), user("ann", name), *posts]
+
+            self.run_import(export(f"before{at}", "typo"))
+            summary = self.run_import(export(f"after{at}", "fixed"))
+            self.assertEqual((summary["conversations"]["new"], summary["messages"]["new"]), (0, 0), kind)
+
+    def test_a_guest_gains_no_history_from_a_channel_of_the_same_name(self) -> None:
+        def slack(channel_id: str, members: list[str], at_s: int, text: str) -> dict[str, str]:
+            people = [{"id": "U0ANN", "name": "ann"}, {"id": "U0GIL", "name": "gil", "is_restricted": True}]
+            message = {"type": "message", "user": "U0ANN", "text": text, "ts": f"{at_s + 1}.000100"}
+            files = {
+                "users.json": people,
+                "channels.json": [{"id": channel_id, "name": "deal", "created": at_s, "members": members}],
+                "deal/2023-11-14.json": [message],
+            }
+            return {name: json.dumps(content) for name, content in files.items()}
+
+        self.run_import(self.pack(slack("C0OLD", ["U0ANN"], START_MS // 1000, "margin")))
+        self.run_import(self.pack(slack("C0NEW", ["U0ANN", "U0GIL"], START_MS // 1000 + 60, "welcome")))
+        self.assertEqual(self.readable("gil"), ["welcome"])
+
+        self.setUp()
+        self.run_import([*BASE, guest("gil"), post("ann", "margin", 0)])
+        self.run_import([*BASE, guest("gil", "plaza"), post("ann", "welcome", 9000)])
+        self.assertEqual(self.readable("gil"), ["welcome"])
+
+        self.setUp()
+        self.admin("user", "create", "gil", "--guest")
+        self.admin("channel", "create", "plaza")
+        self.admin("channel", "join", "--channel", "plaza", "--user", "gil")
+        self.run_import([*BASE, post("ann", "margin", 0)])
+        self.assertNotIn("margin", self.readable("gil"))
+
+    def test_a_member_whom_an_operator_has_added_stays_and_a_leaver_goes(self) -> None:
+        first = post("ann", "first", 0, "board")
+        self.run_import([channel("board", "P"), user("ann", "board"), user("bob", "board"), user("cy"), first])
+        self.admin("channel", "join", "--channel", "board", "--user", "cy")
+        summary = self.run_import([channel("board", "P"), user("ann", "board"), user("bob"), user("cy"), first])
+        self.assertEqual((summary["conversations"]["known"], self.readable("bob")), (1, []))
+        self.assertIn("first", self.readable("cy"))
+
+    def test_a_second_edit_applies_in_a_channel_that_is_in_use(self) -> None:
+        def export(text: str, after_ms: int) -> list[dict]:
+            return [*BASE, user("cy"), post("ann", text, 0, edit_at=START_MS + after_ms)]
+
+        self.run_import(export("one", 0))
+        self.run_import(export("two", 1000))
+        self.admin("channel", "join", "--channel", "plaza", "--user", "cy")
+        self.run_import(export("three", 2000))
+        self.assertIn("three", self.readable("ann"))
+
+    def test_an_older_export_does_not_open_an_archived_channel(self) -> None:
+        early = [*BASE, post("ann", "first", 0)]
+        self.run_import([channel("plaza", deleted_at=START_MS), *early[2:], post("ann", "last", 9000)])
+        self.run_import(early)
+        self.assertTrue(self.conversations()["plaza"]["is_archived"])
+
+    def test_a_deactivated_user_becomes_a_guest_too(self) -> None:
+        self.run_import(BASE)
+        self.run_import([*BASE[:3], user("bob", roles="system_guest", delete_at=START_MS)])
+        self.assertEqual(self.accounts()["bob"]["role"], "guest")
+
+    def test_a_group_of_two_stays_apart_from_their_direct_conversation(self) -> None:
+        members = ["U0ANN", "U0BOB"]
+        files = {"users.json": [{"id": member, "name": member[2:].lower()} for member in members]}
+        for listed, name, at_s in [("dms", "D0PAIR", 1_700_000_009), ("mpims", "G0GROUP", 1_700_000_000)]:
+            files[f"{listed}.json"] = [{"id": name, "name": name, "created": at_s, "members": members}]
+            files[f"{name}/2023-11-14.json"] = [{"user": "U0ANN", "text": listed, "ts": f"{at_s + 1}.000100"}]
+        export = self.pack({name: json.dumps(content) for name, content in files.items()})
+
+        self.assertEqual(self.run_import(export)["conversations"]["new"], 2)
+        self.assert_nothing_new(self.run_import(export))
+        self.assertEqual(self.readable("bob"), ["dms", "mpims"])
 
     def test_an_address_that_passes_to_someone_else_stops_the_import(self) -> None:
         def export(name: str, address: str) -> list[dict]:
@@ -180,7 +277,9 @@ class Cases(Readers):
         self.assertIn("someone else's", self.refusal(later))
 
         self.set_address("ann", "ann@example.org")
-        self.assertEqual(self.run_import(later)["users"], {"new": 1, "known": 2})
+        summary = self.run_import(later)
+        self.assertEqual(summary["users"], {"new": 1, "known": 2})
+        self.assertEqual(summary["address changes"]["new"], 1, "ann's sign-in links still went to the old address")
         self.assert_nothing_new(self.run_import(later))
         self.assertEqual([self.readable(name) for name in ("ann", "cy")], [["hello", "private"], ["hello"]])
 

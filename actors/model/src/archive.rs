@@ -119,7 +119,7 @@ pub fn reason(why: &str) -> &str {
         "file_no_link" => "the archive has neither its content nor a link to it",
         code::FILE_NO_OWNER => "neither its uploader nor any member of the conversation is a user here",
         code::FILE_TOO_LARGE => "it is larger than files.size_max",
-        code::HISTORY_IS_NEWER => "the conversation already has newer messages",
+        code::HISTORY_IS_NEWER => "the conversation has newer messages here, or has been used here since",
         code::INTERNAL_ERROR => "the node could not confirm that it is stored; run the import again",
         code::INVALID_NAME => "the name has characters that are not allowed",
         code::MESSAGE_NOT_FOUND => "the message it refers to was skipped",

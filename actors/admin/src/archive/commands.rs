@@ -156,7 +156,7 @@ arguments! {
         /// The ids of existing users who must not get the archive's profile, even if they have none.
         #[arg(skip)]
         unchanged: Value,
-        /// Whether to deactivate imported accounts, and to make them guests, as the archive says.
+        /// Whether imported accounts are deactivated, become guests and change their address as the archive says.
         #[arg(skip)]
         withdraws: bool,
     }
@@ -179,6 +179,9 @@ arguments! {
         /// A second id under which later imports find the channel.
         #[arg(skip)]
         alias: Option<String>,
+        /// Further ones.
+        #[arg(skip)]
+        aliases: Vec<String>,
         /// Whether the caller sends `archive.departures` before any message. Otherwise an unlisted member is refused.
         #[arg(skip)]
         sends_departures: bool,
@@ -330,7 +333,7 @@ impl Step for Users {
 impl Conversation {
     async fn apply(self, context: &Context) -> Result<Value, AdminError> {
         let local = conversations::import_conversation(context, &self, Mode::Write).await?;
-        destinations::remember_alias(context, &self, &local).await?;
+        destinations::remember_aliases(context, &self, &local).await?;
         Ok(local)
     }
 }

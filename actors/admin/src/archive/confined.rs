@@ -213,6 +213,9 @@ impl Confined<'_> {
         if args["alias"].as_str().is_none_or(|alias| alias.len() != DERIVED_ID_CHARS) {
             args["alias"] = Value::Null;
         }
+        if let Some(aliases) = args["aliases"].as_array_mut() {
+            aliases.retain(|alias| alias.as_str().is_some_and(|alias| alias.len() == DERIVED_ID_CHARS));
+        }
         // The id of a direct conversation derives from its members, so a channel could occupy it in advance.
         if let Ok(id) = channel_id(&args["conversation"]["id"])
             && !id.as_str().starts_with('C')

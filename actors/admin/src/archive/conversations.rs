@@ -4,13 +4,14 @@
 //! Two conversations of one archive are never merged. A check returns the `namesake`, the channel that has the name. If
 //! that belongs to another conversation of the archive, the caller sets `separate`.
 
-use super::local_changes;
+use super::local_changes::{self, LocalChanges};
 use super::results::LocalConversation;
 use super::{Mode, UserLookup, execute_with_retry, import_command, items, seconds, time, with_suffix};
 use super::{commands, departures, destinations, direct};
 use crate::{AdminError, find};
 use actors_context::Context;
 use actors_conversations::create_conversation;
+use actors_model::access::Role;
 use actors_model::archive::ConversationList;
 use actors_model::command::{Command, Operation};
 use actors_model::workspace_log::NAME_CHARS_MAX;
@@ -98,6 +99,28 @@ impl<'a> ImportedConversation<'a> {
         let members = context.all_members(log).await?.into_iter();
         Ok(members.filter(|(user, _)| !listed.contains(user.as_str())).map(|(_, row)| row).collect())
     }
+
+    /// Returns whether someone can read only one of this channel and a local one, and would read both after a merge.
+    async fn has_other_readers(&self, context: &Context, log: &LogId) -> Result<bool, AdminError> {
+        // A private channel that is in use takes no members from an archive.
+        if self.kind != ConversationKind::Public && LocalChanges::read(context, log).await?.exist() {
+            return Ok(false);
+        }
+
+        let here: BTreeSet<UserId> =
+            context.all_members(log).await?.into_iter().map(|(user, _)| user).collect();
+        let listed: BTreeSet<UserId> = self.members.iter().cloned().collect();
+        for user in here.symmetric_difference(&listed) {
+            if self.kind != ConversationKind::Public || is_guest(context, &log.workspace, user).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+async fn is_guest(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<bool, AdminError> {
+    Ok(context.store.user(workspace, user).await?.is_some_and(|row| Role::of(&row) == Role::Guest))
 }
 
 /// Finds or creates a conversation, and returns its local id. The `first` argument is the time of its first message.
@@ -114,7 +137,8 @@ pub(super) async fn import_conversation(
         ConversationKind::Im | ConversationKind::Mpim => {
             let channel;
             (channel, is_earlier) =
-                direct::destination(context, &workspace, &imported.members, imported.first_us).await?;
+                direct::destination(context, &workspace, imported.kind, &imported.members, imported.first_us)
+                    .await?;
             if is_earlier {
                 imported.kind = ConversationKind::Mpim;
             }
@@ -123,6 +147,7 @@ pub(super) async fn import_conversation(
         _ => find_destination(context, &workspace, &imported, args).await?,
     };
 
+    let replaces = action == Action::Replace;
     if mode == Mode::Write && action == Action::Reuse && namesake.is_some() {
         destinations::remember(context, &workspace, &imported.id()?, &channel).await?;
     }
@@ -136,7 +161,8 @@ pub(super) async fn import_conversation(
             name,
             new: is_new,
             namesake,
-            is_earlier
+            is_earlier,
+            replaces,
         }));
     }
 
@@ -162,7 +188,8 @@ pub(super) async fn import_conversation(
     if is_direct && let Ok(source) = imported.id() {
         destinations::remember_direct(context, &workspace, &source, &channel).await?;
     }
-    Ok(json!(LocalConversation { id: channel.to_string(), name, new: is_new, namesake: None, is_earlier }))
+    let id = channel.to_string();
+    Ok(json!(LocalConversation { id, name, new: is_new, namesake: None, is_earlier, replaces }))
 }
 
 /// The destination of an imported conversation's messages.
@@ -233,10 +260,10 @@ async fn find_destination(
         || !imported.unlisted_readers(context, &log).await?.is_empty()
     {
         (id, Action::Create)
-    } else if head.last_us < imported.created_us
-        || context.store.message(&log, imported.first_us).await?.is_some()
+    } else if context.store.message(&log, imported.first_us).await?.is_some()
+        || (head.last_us < imported.created_us && !imported.has_other_readers(context, &log).await?)
     {
-        // Either the imported history fits after the existing one, or it was imported there before.
+        // Either the history was imported there before, or it fits after the existing one.
         (here.clone(), Action::Reuse)
     } else if local_changes::is_unused(context, workspace, &here, &row).await? {
         (id, Action::Replace)
@@ -247,21 +274,26 @@ async fn find_destination(
 }
 
 /// Renames and archives an unused channel, such as a new workspace's `#general`. Returns its members, whom the imported
-/// channel takes over with its name.
+/// channel takes over with its name. Guests are left out, because they would gain its history.
 async fn replace_empty_channel(
     context: &Context,
     workspace: &WorkspaceId,
     (here, name): (&ConversationId, &str),
 ) -> Result<Vec<UserId>, AdminError> {
     let log = Context::conversation(workspace, here);
-    let members = context.all_members(&log).await?;
+    let mut members = Vec::new();
+    for (user, _) in context.all_members(&log).await? {
+        if !is_guest(context, workspace, &user).await? {
+            members.push(user);
+        }
+    }
 
     let verb = Operation::RenameConversation { channel: here.clone(), name: with_suffix(name, EMPTY_SUFFIX) };
     let names = Context::workspace(workspace);
     let renamed = execute_with_retry(context, &names, Command::system("", verb)).await?;
     create_conversation::run_follow_ups(context, names, renamed).await?;
     execute_with_retry(context, &log, Command::system("", Operation::Archive)).await?;
-    Ok(members.into_iter().map(|(user, _)| user).collect())
+    Ok(members)
 }
 
 /// Returns whether every listed member was found.

@@ -1,7 +1,7 @@
 //! Removes the members of a channel whom a later archive no longer lists, before its new messages arrive.
 //!
 //! Only a membership that came from an import ends in this way. If someone would stay, and read the new messages only
-//! because of such a membership, the request is refused and the channel takes no messages.
+//! because of such a membership, the result says so and the channel takes no messages.
 
 use super::commands::{Check, Step};
 use super::local_changes::LocalChanges;
@@ -55,6 +55,8 @@ define_results! {
     struct Departed {
         /// The names of the removed members.
         names: Vec<String>,
+        /// Whether a member stays who must not read the archive's new messages.
+        has_unlisted_reader: bool,
     }
 }
 
@@ -62,8 +64,9 @@ define_results! {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Origin {
     Imported,
-    Invited,
-    /// They joined here, or created the channel, or the log no longer tells.
+    /// They have joined, or were added, here.
+    Local,
+    /// They created the channel here, or the log no longer tells.
     Other,
 }
 
@@ -92,6 +95,7 @@ impl Departures {
         let local = LocalChanges::read(context, &log).await?;
 
         let mut leavers = Vec::new();
+        let mut has_unlisted_reader = false;
         for (at, id) in self.users.iter().chain(&self.others).enumerate() {
             let id = UserId::parse(id).map_err(|error| AdminError::Usage(error.to_string()))?;
             let Some(member) = context.store.member(&log, &id).await? else { continue };
@@ -104,8 +108,8 @@ impl Departures {
                 Origin::Imported if self.is_proof && (needs_membership || is_in_archive) => {
                     leavers.push((id, user.name));
                 }
-                Origin::Imported if needs_membership => return Err(not_listed()),
-                Origin::Other if is_private => return Err(not_listed()),
+                Origin::Imported if needs_membership => has_unlisted_reader = true,
+                Origin::Other if is_private => has_unlisted_reader = true,
                 _ => {}
             }
         }
@@ -118,12 +122,8 @@ impl Departures {
                 execute_with_retry(context, &log, import_command(None, 0, 0, left)).await?;
             }
         }
-        Ok(Departed { names: leavers.into_iter().map(|(_, name)| name).collect() })
+        Ok(Departed { names: leavers.into_iter().map(|(_, name)| name).collect(), has_unlisted_reader })
     }
-}
-
-fn not_listed() -> AdminError {
-    Refusal::Named(code::MEMBER_NOT_LISTED).into()
 }
 
 /// Returns whether a member was added here, after the creation. That proves that no archive has listed them.
@@ -139,7 +139,7 @@ async fn origin(
     is_guest: bool,
 ) -> Result<Origin, AdminError> {
     if was_invited(member) {
-        return Ok(Origin::Invited);
+        return Ok(Origin::Local);
     }
     if !local.exist() {
         return Ok(Origin::Imported);
@@ -148,5 +148,10 @@ async fn origin(
     // Retention drops old events. A guest cannot join, so one without an inviter was imported.
     let page = context.store.log(log, member.seq.saturating_sub(1), 1).await?;
     let joined = page.events.iter().find(|event| event.seq == member.seq);
-    Ok(if joined.map_or(is_guest, |event| event.past) { Origin::Imported } else { Origin::Other })
+    Ok(match joined {
+        Some(event) if event.past => Origin::Imported,
+        Some(event) if event.seq > 1 => Origin::Local,
+        None if is_guest => Origin::Imported,
+        _ => Origin::Other,
+    })
 }

@@ -20,6 +20,9 @@ use proto::v1::{ConversationRow, ItemKind};
 use serde_json::Value;
 use std::fmt::Display;
 
+/// Maximum number of aliases that one request records for a channel or user.
+pub(super) const ALIASES_MAX: usize = 4;
+
 fn item_id(source: &impl Display) -> String {
     format!("{DESTINATION_PREFIX}{source}")
 }
@@ -38,23 +41,25 @@ pub(super) async fn remember<Id: Display>(
     execute_with_retry(context, &Context::workspace(workspace), command).await.map(drop)
 }
 
-/// Records that a request's `alias` stands for the channel in its result. An export without ids needs two ways to find
-/// a channel again, because either can change. An alias never hides a channel's own id.
-pub(super) async fn remember_alias(
+/// Records that a request's aliases stand for the channel in its result. An export without ids needs several ways to
+/// find a channel again, because each can change. An alias never hides a channel's own id.
+pub(super) async fn remember_aliases(
     context: &Context,
     args: &commands::Conversation,
     result: &Value,
 ) -> Result<(), AdminError> {
-    let Some(alias) = args.alias.as_deref().and_then(|alias| ConversationId::parse(alias).ok()) else {
-        return Ok(());
-    };
     let Ok(local) = ConversationId::parse(result["id"].as_str().unwrap_or_default()) else { return Ok(()) };
     let workspace = find::workspace(context, &args.workspace).await?;
-    let recorded = context.value(&Context::workspace(&workspace), &item_id(&alias)).await?;
-    if recorded.as_deref() != Some(local.as_str())
-        && with_deleted(&*context.store).conversation(&workspace, &alias).await?.is_none()
-    {
-        remember(context, &workspace, &alias, &local).await?;
+
+    let aliases = args.alias.iter().chain(&args.aliases).take(ALIASES_MAX);
+    let aliases: Vec<_> = aliases.filter_map(|alias| ConversationId::parse(alias).ok()).collect();
+    for alias in aliases {
+        let recorded = context.value(&Context::workspace(&workspace), &item_id(&alias)).await?;
+        if recorded.as_deref() != Some(local.as_str())
+            && with_deleted(&*context.store).conversation(&workspace, &alias).await?.is_none()
+        {
+            remember(context, &workspace, &alias, &local).await?;
+        }
     }
     Ok(())
 }

@@ -47,7 +47,8 @@ pub(super) async fn apply(
             }
         };
         let has_other_author = by.as_ref().map_or("", |user| user.as_str()) != row.sender;
-        if let Some(why) = obstacle(args, &local, &row, has_other_author) {
+        let may_be_edited_here = may_be_edited_here(context, log, &local, &row).await?;
+        if let Some(why) = obstacle(args, &row, has_other_author, may_be_edited_here) {
             counts.skip(why);
             continue;
         }
@@ -106,15 +107,29 @@ fn newer_version(
     Ok(Some(Edited { target_us: row.us, content: Some(content), unfurled: false, edited_us }))
 }
 
+/// Returns whether the last edit of a message was made here, or the log no longer tells.
+async fn may_be_edited_here(
+    context: &Context,
+    log: &LogId,
+    local: &LocalChanges,
+    row: &MessageRow,
+) -> Result<bool, AdminError> {
+    let [_, .., seq] = row.body_seqs[..] else { return Ok(false) };
+    if row.edited_us == 0 || !local.may_concern(row.edited_us) {
+        return Ok(false);
+    }
+
+    let page = context.store.log(log, seq.saturating_sub(1), 1).await?;
+    Ok(!page.events.iter().any(|event| event.seq == seq && event.past))
+}
+
 /// Returns why the stored version stays.
 fn obstacle(
     args: &commands::Messages,
-    local: &LocalChanges,
     row: &MessageRow,
     has_other_author: bool,
+    may_be_edited_here: bool,
 ) -> Option<&'static str> {
-    let may_be_edited_here =
-        row.edited_us != 0 && row.body_seqs.len() > 1 && local.may_concern(row.edited_us);
     let names_files = row.content.iter().flat_map(|content| &content.files).any(|file| file.referenced);
 
     if !args.applies_edits {

@@ -30,6 +30,10 @@ define_results! {
         still_active: Vec<String>,
         /// The same for those who became guests.
         made_guests: Vec<String>,
+        /// The same for those whose email now goes to the archive's address.
+        moved: Vec<String>,
+        /// The same for those who keep another role, state or address than the archive has.
+        differing: Vec<String>,
     }
 
     /// The conversation into which an archive's conversation is imported.
@@ -42,6 +46,8 @@ define_results! {
         namesake: Option<Option<String>>,
         /// Whether it holds the history of a direct conversation that was already open here.
         is_earlier: bool,
+        /// Whether it takes the name of an unused channel, which is archived.
+        replaces: bool,
     }
 
     /// The outcome of a batch of files.

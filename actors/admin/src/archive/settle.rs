@@ -76,6 +76,7 @@ pub(super) async fn finalize(context: &Context, args: &commands::Settle) -> Resu
     }
     // The final request also sets the archived status, to either value.
     match source["is_archived"].as_bool().filter(|archived| *archived != row.archived) {
+        Some(_) if args.is_older => counts.skip("archived status: a later archive has been imported"),
         Some(archived)
             if local.exist()
                 || (archived && local_changes::is_referenced(context, &workspace, &channel).await?) =>

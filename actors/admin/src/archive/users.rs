@@ -109,7 +109,11 @@ fn has_derived_id(user: &Value) -> bool {
 
 /// Returns the second id of a user without an id of their own. It derives from their name, which an erasure removes.
 fn alias(user: &Value) -> Option<UserId> {
-    UserId::parse(user["alias"].as_str().filter(|alias| alias.len() == DERIVED_ID_CHARS)?).ok()
+    derived_id(&user["alias"])
+}
+
+fn derived_id(id: &Value) -> Option<UserId> {
+    UserId::parse(id.as_str().filter(|id| id.len() == DERIVED_ID_CHARS)?).ok()
 }
 
 /// Returns the account under which an earlier import has stored the messages of a user without an id of their own.
@@ -127,25 +131,32 @@ fn is_unlike(user: &Value, local: &UserId, row: &UserRow) -> bool {
             || (!was_imported && differs("is_restricted", Role::of(row) == Role::Guest)))
 }
 
-/// Records the local user for each alias in a batch.
+/// Records the local user for each alias in a batch. `signs` are further aliases, which lead a later import to the
+/// account, so only an operator may record them.
 async fn remember_aliases(
     context: &Context,
     workspace: &WorkspaceId,
-    batch: &[Value],
+    args: &commands::Users,
     ids: &BTreeMap<String, String>,
 ) -> Result<(), AdminError> {
-    for user in batch {
+    for user in items(&args.users) {
         let local = ids.get(user["id"].as_str().unwrap_or_default()).and_then(|id| UserId::parse(id).ok());
-        if let Some((alias, local)) = alias(user).zip(local)
-            && destinations::find_user(context, workspace, &alias).await?.as_ref() != Some(&local)
-        {
-            destinations::remember(context, workspace, &alias, &local).await?;
+        let Some(local) = local else { continue };
+
+        let mut aliases = Vec::from_iter(alias(user));
+        if args.withdraws {
+            aliases.extend(items(&user["signs"]).iter().filter_map(derived_id));
+        }
+        for alias in aliases.into_iter().take(destinations::ALIASES_MAX) {
+            if destinations::find_user(context, workspace, &alias).await?.as_ref() != Some(&local) {
+                destinations::remember(context, workspace, &alias, &local).await?;
+            }
         }
     }
     Ok(())
 }
 
-fn email(user: &Value) -> String {
+pub(super) fn email(user: &Value) -> String {
     text(&user["profile"]["email"], FIELD_CHARS_MAX).to_lowercase()
 }
 
@@ -208,7 +219,7 @@ pub(super) async fn import_users(
         }
     }
     if mode == Mode::Write {
-        remember_aliases(context, &workspace, batch, &result.ids).await?;
+        remember_aliases(context, &workspace, args, &result.ids).await?;
     }
     Ok(json!(result))
 }

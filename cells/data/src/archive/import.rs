@@ -108,8 +108,9 @@ impl Batch {
 struct ConversationImport {
     list: ConversationList,
     team: String,
-    /// A second id under which later imports find the channel.
+    /// Further ids under which later imports find the channel.
     alias: Option<String>,
+    aliases: Vec<String>,
     /// The conversation's name in progress reports.
     label: String,
     metadata: Value,
@@ -122,6 +123,8 @@ struct ConversationImport {
     /// determined its start time.
     local_id: Option<Result<String, String>>,
     messages: u64,
+    /// The number of messages, edits and deletions that the node has not applied.
+    unapplied: u64,
     has_reactions: bool,
     /// Whether a later archive has brought the conversation.
     is_older: bool,
@@ -141,6 +144,7 @@ impl ConversationImport {
             list,
             team: String::new(),
             alias: None,
+            aliases: Vec::new(),
             label,
             metadata,
             has_member_list: !members.is_empty(),
@@ -149,6 +153,7 @@ impl ConversationImport {
             batch: Batch::default(),
             local_id: None,
             messages: 0,
+            unapplied: 0,
             has_reactions: false,
             is_older: false,
             displaced: BTreeSet::new(),
@@ -267,6 +272,13 @@ impl<'a> Import<'a> {
     /// Sends the remaining messages. Returns the conversation's local id, or reports that it is left out.
     fn end_messages(&mut self, state: &mut ConversationImport) -> Result<Option<String>, ArchiveError> {
         self.send(state, true)?;
+        if state.unapplied > 0 {
+            let ConversationImport { label, unapplied, .. } = state;
+            (self.progress)(format!(
+                "{label}: {unapplied} messages or changes left out; the summary has the reasons"
+            ));
+        }
+
         let local_id = self.begin(state, None)?;
         match &local_id {
             Ok(local_id) => self.report_vanished(state, local_id)?,
@@ -370,6 +382,7 @@ impl<'a> Import<'a> {
         let args = json!({ "channel": local_id, "messages": messages, "applies_edits": applies_edits });
         let answer: ImportCounts = self.request::<commands::Messages, _>(args)?;
         self.summary.add_response("messages", &answer);
+        state.unapplied += answer.skipped.values().sum::<u64>();
         if answer.edited > 0 {
             self.summary.add("edits", (answer.edited, 0));
         }

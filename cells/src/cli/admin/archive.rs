@@ -27,8 +27,9 @@ pub(super) struct Import {
     /// Import all teams of a Mattermost export into the one workspace.
     #[arg(long)]
     merge_teams: bool,
-    /// Merge the teams although that lets people read the public channels of teams that they are not in.
-    #[arg(long, requires = "merge_teams")]
+    /// Merge the teams, or add one to another, although that lets people read the public channels of teams that they
+    /// are not in.
+    #[arg(long)]
     widen_access: bool,
 }
 

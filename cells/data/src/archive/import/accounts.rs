@@ -65,6 +65,7 @@ impl Import<'_> {
         let matches = self.matches(&selection.users, &accounts)?;
         let mut candidates = self.channel_authors(&selection.users, channels)?;
         if self.caller == Caller::Operator {
+            self.add_by_signs(&selection.users, &accounts, &mut candidates)?;
             let mut known = uncontested(&matches);
             known.extend(decide(&candidates, &matches, &accounts)?);
             candidates.extend(self.direct_partners(&selection.conversations, &known)?);
@@ -138,6 +139,28 @@ impl Import<'_> {
             }
         }
         Ok(candidates)
+    }
+
+    /// Looks up the signs that earlier imports have recorded, for the users whose posts are not here.
+    fn add_by_signs(
+        &self,
+        users: &[SelectedUser],
+        accounts: &Accounts,
+        candidates: &mut Candidates,
+    ) -> Result<(), ArchiveError> {
+        let unknown = users.iter().filter(|user| candidates.get(&user.name).is_none_or(BTreeSet::is_empty));
+        let signs: Vec<(&String, &String)> =
+            unknown.flat_map(|user| user.signs.iter().map(|sign| (&user.name, sign))).collect();
+
+        for batch in signs.chunks(BATCH_ROWS_MAX) {
+            let entries: Vec<Value> = batch.iter().map(|(_, sign)| json!({ "id": sign })).collect();
+            let found = self.check_users(&entries)?;
+            for (name, sign) in batch {
+                let account = found.ids.get(*sign).filter(|account| accounts.contains_key(*account));
+                candidates.entry((*name).clone()).or_default().extend(account.cloned());
+            }
+        }
+        Ok(())
     }
 
     /// Looks for the remaining users in the direct conversations of those who have an account.
@@ -244,7 +267,7 @@ impl Import<'_> {
             if account.id != user.id && matches.get(&user.name) != Some(&account.id) {
                 self.summary.add("renamed users", (1, 0));
                 (self.progress)(format!(
-                    "{:?} wrote the messages of the account {:?}, which keeps its name and address here",
+                    "{:?} wrote the messages of the account {:?}, which keeps its name here",
                     user.name, account.name
                 ));
             }
@@ -378,7 +401,8 @@ fn decide(candidates: &Candidates, matches: &Matches, accounts: &Accounts) -> Re
 fn address_has_passed(user: &SelectedUser, account: &Account) -> ArchiveError {
     ArchiveError::unusable(format!(
         "{} has the address {} in the export, but its messages show that the account {} with this address is \
-         someone else's. Give that account its owner's present address",
+         someone else's. Give that account its owner's present address. If it is a second account of the same \
+         person, give it another address",
         user.name,
         user.address(),
         account.name

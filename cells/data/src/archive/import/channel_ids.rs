@@ -1,7 +1,8 @@
 //! Gives ids to the channels of a Mattermost export, so that a later export finds the same channels.
 //!
 //! A channel can be renamed, and its name can pass to another one. Its first message can be edited or deleted. Each
-//! channel therefore has two ids, one from its first message and one from its name, and the node remembers both.
+//! channel therefore has ids from its first message, from the times of its first messages and from its name. The node
+//! remembers all of them.
 
 use super::Import;
 use crate::archive::ArchiveError;
@@ -19,6 +20,8 @@ use std::collections::BTreeMap;
 pub(super) struct ChannelIds {
     pub(super) id: String,
     pub(super) alias: String,
+    /// The aliases from the times of its first messages.
+    pub(super) by_time: Vec<String>,
     /// The id that it has or will have here.
     pub(super) local: String,
     pub(super) exists: bool,
@@ -36,6 +39,13 @@ fn alias(team: &str, name: &str) -> String {
     derive_id('C', &["name", team, name])
 }
 
+/// Returns the ids from the times of a channel's first two messages, and from that of its first one.
+fn time_aliases(channel: &SelectedConversation) -> [Option<String>; 2] {
+    let Some((first_ms, _)) = channel.first else { return [None, None] };
+    let id = |times: String| derive_id('C', &["time", &channel.team, &times]);
+    [channel.second_ms.map(|second_ms| id(format!("{first_ms} {second_ms}"))), Some(id(first_ms.to_string()))]
+}
+
 impl Import<'_> {
     /// Returns the ids of the channels, by their numbers in the sort.
     pub(super) fn channel_ids(
@@ -45,6 +55,11 @@ impl Import<'_> {
         let channels = || conversations.iter().filter(|conversation| !conversation.mention.is_empty());
         let mut starts = BTreeMap::<_, usize>::new();
         channels().for_each(|channel| *starts.entry((&channel.team, channel.first)).or_default() += 1);
+        let mut times = BTreeMap::<String, usize>::new();
+        channels().flat_map(time_aliases).flatten().for_each(|alias| *times.entry(alias).or_default() += 1);
+        let unique_aliases =
+            |channel| time_aliases(channel).map(|alias| alias.filter(|alias| times[alias] == 1));
+
         let mut all = BTreeMap::new();
         let mut unknown = Vec::new();
         for channel in channels() {
@@ -57,7 +72,10 @@ impl Import<'_> {
             let id = channel
                 .first
                 .map_or_else(|| derive_id('C', &["empty", &channel.team, &channel.mention]), by_start);
-            let mut ids = ChannelIds { local: id.clone(), id, alias, exists: false };
+            let [by_both, by_first] = unique_aliases(channel);
+            let is_first_enough = channel.list == ConversationList::Channels || channel.second_ms.is_none();
+            let by_time = by_both.into_iter().chain(by_first.filter(|_| is_first_enough)).collect();
+            let mut ids = ChannelIds { local: id.clone(), id, alias, by_time, exists: false };
             let mut found = self.look_up(channel.list, &ids.id)?;
             // Two private channels can begin with the same announcement, so the time of the second message counts too.
             if let (Lookup::Unknown, ConversationList::Groups, Some(second_ms)) =
@@ -78,27 +96,66 @@ impl Import<'_> {
             self.taken_channels.insert(ids.local.clone());
             all.insert(channel.number, ids);
         }
-        // Names come second, because a renamed channel must claim its history before the new bearer of its name does.
+
+        // Names come last, because a renamed channel must claim its history before the new bearer of its name does.
+        let mut by_name = Vec::new();
         for channel in unknown {
             let Some(ids) = all.get_mut(&channel.number) else { continue };
-            match self.look_up(channel.list, &ids.alias)? {
-                Lookup::Unknown => continue,
-                Lookup::Refused => {}
-                Lookup::Found(local) => {
-                    if !self.taken_channels.insert(local.clone()) {
-                        continue;
-                    }
-                    if !self.may_continue(channel, &local)? {
-                        self.discontinued.insert(local);
-                        continue;
-                    }
+            if !self.find_by_time(channel.list, unique_aliases(channel), ids)? {
+                by_name.push(channel);
+            }
+        }
+        for channel in by_name {
+            let Some(ids) = all.get_mut(&channel.number) else { continue };
+            self.find_by_name(channel, ids)?;
+        }
+        Ok(all)
+    }
+
+    /// Returns whether one of the aliases is known. It then becomes the channel's id.
+    fn find_by_time(
+        &mut self,
+        list: ConversationList,
+        aliases: [Option<String>; 2],
+        ids: &mut ChannelIds,
+    ) -> Result<bool, ArchiveError> {
+        for alias in aliases.into_iter().flatten() {
+            match self.look_up(list, &alias)? {
+                Lookup::Found(local) if self.taken_channels.insert(local.clone()) => {
                     ids.local = local;
                     ids.exists = true;
                 }
+                Lookup::Refused => {}
+                _ => continue,
             }
-            std::mem::swap(&mut ids.id, &mut ids.alias);
+            ids.id = alias;
+            return Ok(true);
         }
-        Ok(all)
+        Ok(false)
+    }
+
+    fn find_by_name(
+        &mut self,
+        channel: &SelectedConversation,
+        ids: &mut ChannelIds,
+    ) -> Result<(), ArchiveError> {
+        match self.look_up(channel.list, &ids.alias)? {
+            Lookup::Unknown => return Ok(()),
+            Lookup::Refused => {}
+            Lookup::Found(local) => {
+                if !self.taken_channels.insert(local.clone()) {
+                    return Ok(());
+                }
+                if !self.may_continue(channel, &local)? {
+                    self.discontinued.insert(local);
+                    return Ok(());
+                }
+                ids.local = local;
+                ids.exists = true;
+            }
+        }
+        std::mem::swap(&mut ids.id, &mut ids.alias);
+        Ok(())
     }
 
     /// Returns whether one of a team's channels has been imported.
@@ -121,11 +178,11 @@ impl Import<'_> {
         }
     }
 
-    /// A private channel that begins after the end of its namesake may be another one, whose members must not read the
-    /// older history. It continues only a namesake that was imported without messages.
+    /// A channel that begins after the end of its namesake may be another one. If it is private or has guests, they
+    /// must not read the older history, so it continues only a namesake that was imported without messages.
     fn may_continue(&self, channel: &SelectedConversation, local: &str) -> Result<bool, ArchiveError> {
         let was_empty = local == derive_id('C', &["empty", &channel.team, &channel.mention]);
-        if channel.list == ConversationList::Channels || was_empty {
+        if (channel.list == ConversationList::Channels && !channel.has_guests) || was_empty {
             return Ok(true);
         }
         let placed: Placed = self.client.ask(Place::VERB, json!({ "channel": local }))?;

@@ -4,6 +4,7 @@ use super::{Caller, ConversationImport, Import, MEMBERS_MAX};
 use crate::archive::ArchiveError;
 use actors_admin::archive_commands::{self as commands, Step};
 use actors_admin::archive_results::LocalConversation;
+use actors_model::archive::ConversationList;
 use proto::code;
 use serde_json::{Value, json};
 
@@ -21,7 +22,7 @@ impl Import<'_> {
         metadata["members"] = state.members.iter().take(MEMBERS_MAX).cloned().collect();
         let args = json!({
             "list": state.list.name(), "conversation": metadata, "first": first, "alias": state.alias,
-            "sends_departures": true,
+            "aliases": state.aliases, "sends_departures": true,
         });
 
         let local_id = match self.create(state, args).and_then(|found| self.enter(state, found)) {
@@ -54,7 +55,13 @@ impl Import<'_> {
         let is_new = u64::from(found.new);
         self.summary.add("conversations", (is_new, 1 - is_new));
         let original = &state.metadata["name"];
-        if found.is_earlier {
+        if found.replaces {
+            (self.progress)(format!(
+                "{}: takes the name of an unused channel, which is archived",
+                state.label
+            ));
+        }
+        if found.is_earlier && state.list == ConversationList::Dms {
             (self.progress)(format!(
                 "{}: was already open here, so its history is a group conversation",
                 state.label

@@ -10,6 +10,7 @@ use actors_admin::archive_sources::{Age, Source, TEAMS_MAX};
 use actors_admin::archive_stored::{StoredMessages, StoredPage};
 use actors_admin::command::Command;
 use actors_model::archive::ConversationList;
+use proto::code;
 use proto::ts::{self, Micros};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -65,7 +66,8 @@ impl Import<'_> {
         self.report_names(what, names);
     }
 
-    /// Removes the members of an existing channel whom the archive does not list.
+    /// Removes the members of an existing channel whom the archive does not list. Fails if one stays who must not read
+    /// its new messages.
     pub(super) fn remove_departed(
         &mut self,
         state: &ConversationImport,
@@ -85,6 +87,7 @@ impl Import<'_> {
                 json!({ "channel": local_id, "after": after }),
             )
         };
+        let mut has_unlisted_reader = false;
         for members in pages(read) {
             let unlisted = members?.into_iter().filter(|member| !listed.contains(member.as_str()));
             let (users, others): (Vec<_>, Vec<_>) =
@@ -100,6 +103,11 @@ impl Import<'_> {
                 &format!("{}: no longer members", state.label),
                 &departed.names,
             );
+            has_unlisted_reader |= departed.has_unlisted_reader;
+        }
+
+        if has_unlisted_reader {
+            return Err(ArchiveError::Refused(code::MEMBER_NOT_LISTED.to_owned()));
         }
         Ok(())
     }

@@ -4,11 +4,11 @@ use super::channel_ids::ChannelIds;
 use super::files::{self, Attachment};
 use super::images::{Images, Source, Subject};
 use super::{BATCH_BYTES_MAX, BATCH_ROWS_MAX, Batch, ConversationImport, Import, ImportOptions, users};
+use crate::archive::mattermost::catalog::{self, Catalog};
 use crate::archive::mattermost::contents::Contents;
 use crate::archive::mattermost::message::{AttachedFile, Converted, Names};
 use crate::archive::mattermost::posts::{Groups, Thread};
 use crate::archive::mattermost::selection::{self, SelectedConversation, SelectedUser, Selection};
-use crate::archive::mattermost::{catalog, is_derived};
 use crate::archive::reader::ArchiveReader;
 use crate::archive::sort::{Key, Sorted, Sorter};
 use crate::archive::{ArchiveError, ArchiveSummary};
@@ -92,6 +92,9 @@ impl Import<'_> {
             self.client.offer_teams(&catalog.teams.iter().map(String::as_str).collect::<Vec<_>>());
         }
         let mut selection = selection::select(&catalog, options, self.caller, &mut self.summary)?;
+        if !options.widen_access {
+            self.require_no_other_team(&catalog, &selection)?;
+        }
 
         // A message can mention any channel, so all of them need their ids first.
         let channels = self.channel_ids(&selection.conversations)?;
@@ -135,6 +138,26 @@ impl Import<'_> {
         self.finish(written)
     }
 
+    /// Fails if a team's first import would merge it with one that is here, and thereby widen someone's access.
+    fn require_no_other_team(&self, catalog: &Catalog, selection: &Selection) -> Result<(), ArchiveError> {
+        let mut teams = selection.teams.clone();
+        for (team, names) in &selection.other_channels {
+            if self.has_any_channel(team, names)? {
+                teams.push(team.clone());
+            }
+        }
+        if teams == selection.teams {
+            return Ok(());
+        }
+
+        let channels = selection.conversations.iter().filter(|one| !one.mention.is_empty());
+        let names: Vec<String> = channels.map(|channel| channel.mention.clone()).collect();
+        if self.has_any_channel(&selection.teams[0], &names)? {
+            return Ok(());
+        }
+        selection::require_same_access(catalog, &teams, self.caller)
+    }
+
     /// Returns why attachments cannot be stored. Fails instead if the caller has asked for them.
     fn file_obstacle(&self) -> Result<Option<&'static str>, ArchiveError> {
         if !self.stores_contents {
@@ -167,9 +190,6 @@ impl Import<'_> {
         batch.take(true).map_or(Ok(()), |users| self.send_users(&users))?;
         let local = |user: &SelectedUser| (user.name.clone(), self.ids.local_id(&user.id).to_owned());
         export.names.users = selection.users.iter().map(local).collect();
-        for (name, local) in export.names.users.iter().filter(|(_, local)| !is_derived(local)) {
-            (self.progress)(format!("{name:?} was matched with the existing account {local}"));
-        }
 
         for channel in
             selection.conversations.iter().filter(|channel| channel.list == ConversationList::Channels)
@@ -254,6 +274,10 @@ impl Import<'_> {
             let mut group = Group::new(records[0].ms() * 1000);
             for record in records {
                 let converted = export.names.convert(team, &record);
+                if converted.is_of_plugin {
+                    self.summary
+                        .skip("contents of plugins: the post has no text, and arrives empty".into(), 1);
+                }
                 group.messages.push(converted.fingerprint.clone());
                 history.unplaced_bytes += record.bytes();
                 history.unplaced.push(Unplaced {
@@ -392,5 +416,6 @@ fn prepare(
     }
     let members = conversation.members.iter().map(|name| export.names.user(name).into()).collect();
     let state = ConversationImport::new(*list, label.clone(), metadata, members);
-    ConversationImport { alias: ids.map(|ids| ids.alias.clone()), ..state }
+    let aliases = ids.map(|ids| ids.by_time.clone()).unwrap_or_default();
+    ConversationImport { alias: ids.map(|ids| ids.alias.clone()), aliases, ..state }
 }

@@ -3,6 +3,7 @@
 use super::plan::PlannedConversation;
 use super::{BATCH_ROWS_MAX, Batch, Import};
 use crate::archive::ArchiveError;
+use crate::archive::mattermost::is_derived;
 use crate::archive::reader::ArchiveReader;
 use actors_admin::archive_commands::{self as commands, Step};
 use actors_admin::archive_results::ImportedUsers;
@@ -132,6 +133,9 @@ impl Import<'_> {
             let id = user["id"].as_str().unwrap_or_default();
             let Some(local_id) = answer.ids.get(id) else { continue };
             self.ids.insert(id, local_id);
+            if local_id != id && !is_derived(local_id) {
+                (self.progress)(format!("{} was matched with the existing account {local_id}", user["name"]));
+            }
             // In an Enterprise Grid, messages may name a user by their id in the organisation.
             if let Some(alias) =
                 user["enterprise_user"]["id"].as_str().filter(|id| !self.taken_users.contains(*id))
@@ -146,6 +150,8 @@ impl Import<'_> {
         self.summary.add_response("users", &answer.counts);
         self.report_withdrawal("deactivations", "deactivated", &answer.deactivated);
         self.report_withdrawal("demotions to guest", "now guests", &answer.made_guests);
+        self.report_withdrawal("address changes", "now have the archive's address", &answer.moved);
+        self.report_names("keep another role, state or address than in the archive", &answer.differing);
         self.report_names("deactivated in the archive, but still active here", &answer.still_active);
         Ok(())
     }

@@ -34,6 +34,8 @@ pub(in crate::archive) struct Converted {
     /// Slack's list of reactions, if there are any.
     pub(in crate::archive) reactions: Option<Value>,
     pub(in crate::archive) is_pinned: bool,
+    /// Whether only a plugin could show its content.
+    pub(in crate::archive) is_of_plugin: bool,
     pub(in crate::archive) files: Vec<AttachedFile>,
 }
 
@@ -98,6 +100,9 @@ impl Names {
             fingerprint,
             reactions: self.reactions(post),
             is_pinned: post.is_pinned == Some(true),
+            is_of_plugin: post.kind.starts_with("custom_")
+                && post.message.is_empty()
+                && !post.props["attachments"].is_array(),
             files: paths.map(file).collect(),
         }
     }

@@ -18,6 +18,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const NAMED_TEAMS_MAX: usize = 20;
 /// Maximum number of channels that are kept of each team that is left out.
 const OTHER_CHANNELS_MAX: usize = 50;
+/// Number of hexadecimal digits of a UUID.
+const UUID_DIGITS: usize = 32;
 const OTHER_TEAM: &str = "not in the chosen team";
 
 /// A user to import.
@@ -29,6 +31,8 @@ pub(in crate::archive) struct SelectedUser {
     /// The path of their photo, or an empty string.
     pub(in crate::archive) photo: String,
     pub(in crate::archive) samples: Vec<Sample>,
+    /// Ids that stay when their name and address change.
+    pub(in crate::archive) signs: Vec<String>,
     /// Their teams, if the chosen one is not among them.
     pub(in crate::archive) other_teams: Option<Vec<String>>,
 }
@@ -67,6 +71,7 @@ pub(in crate::archive) struct SelectedConversation {
     pub(in crate::archive) purpose: String,
     pub(in crate::archive) is_archived: bool,
     pub(in crate::archive) members: BTreeSet<String>,
+    pub(in crate::archive) has_guests: bool,
     /// The time of its first message, and a hash of its text.
     pub(in crate::archive) first: Option<(u64, u64)>,
     /// The next millisecond that has a message.
@@ -112,6 +117,22 @@ impl User {
     fn is_system_admin(&self) -> bool {
         has_role(&self.roles, "system_admin")
     }
+
+    /// Derives ids from the number or UUID that an identity provider has given the user, and from their first words.
+    fn signs(&self, samples: &[Sample]) -> Vec<String> {
+        let id = self.auth_data.replace(['-', '\\'], "");
+        let is_number = !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_digit());
+        let is_uuid = id.len() == UUID_DIGITS && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+
+        let mut signs = Vec::new();
+        if is_number || is_uuid {
+            signs.push(derive_id('U', &["provider", &self.auth_service, &id]));
+        }
+        if let Some(first) = samples.iter().filter(|sample| !sample.word.is_empty()).min() {
+            signs.push(derive_id('U', &["post", &first.ms.to_string(), &first.word]));
+        }
+        signs
+    }
 }
 
 /// Fails if the options do not say which teams to import, or if a merge would widen access without consent.
@@ -140,7 +161,18 @@ pub(in crate::archive) fn select(
         ..Selection::default()
     };
     choice.add_users(&mut selection, summary);
+    add_signs(&mut selection.users);
     Ok(selection)
+}
+
+/// Fails if it would widen access to have these teams in one workspace.
+pub(in crate::archive) fn require_same_access(
+    catalog: &Catalog,
+    teams: &[String],
+    caller: Caller,
+) -> Result<(), ArchiveError> {
+    Choice { catalog, teams: teams.iter().map(String::as_str).collect(), is_partial: true }
+        .require_same_access(caller)
 }
 
 fn choose_teams<'a>(
@@ -177,8 +209,8 @@ impl Choice<'_> {
     fn require_same_access(&self, caller: Caller) -> Result<(), ArchiveError> {
         let channels =
             self.catalog.conversations.iter().filter_map(|conversation| conversation.line.as_ref());
-        let open: BTreeSet<&str> =
-            channels.filter(|line| line.is_public()).map(|line| line.team.as_str()).collect();
+        let channels = channels.filter(|line| line.is_public() && self.teams.contains(line.team.as_str()));
+        let open: BTreeSet<&str> = channels.map(|line| line.team.as_str()).collect();
         let members = self.catalog.users.values().filter(|user| {
             self.has(user)
                 && user.delete_at == 0
@@ -189,6 +221,7 @@ impl Choice<'_> {
         let mut gains = members.filter_map(|user| Some((user, open.iter().find(|team| !user.is_in(team))?)));
         let Some((user, team)) = gains.next() else { return Ok(()) };
         let advice = match caller {
+            Caller::Job if self.is_partial => "The other team is here already. Use another workspace",
             Caller::Job => "Allow that, or choose one team",
             Caller::Operator => {
                 "Allow that with --widen-access, or import each --team into a workspace of its own"
@@ -243,7 +276,9 @@ impl Choice<'_> {
                 }
                 Place::Direct(members) => members.clone(),
             };
-            selected.push(describe(number, conversation, members));
+            let has_guests =
+                members.iter().any(|name| self.catalog.users.get(name).is_none_or(User::is_guest));
+            selected.push(describe(number, conversation, members, has_guests));
         }
         separate_names(&mut selected);
         selected
@@ -351,18 +386,25 @@ impl Choice<'_> {
                 "title": user.position,
             },
         });
+        let samples = self.catalog.samples.of(&user.username);
         SelectedUser {
             name: user.username.clone(),
             id,
             entry,
             photo: user.profile_image.clone(),
-            samples: self.catalog.samples.of(&user.username),
+            signs: user.signs(&samples),
+            samples,
             other_teams: None,
         }
     }
 }
 
-fn describe(number: usize, conversation: &Conversation, members: BTreeSet<String>) -> SelectedConversation {
+fn describe(
+    number: usize,
+    conversation: &Conversation,
+    members: BTreeSet<String>,
+    has_guests: bool,
+) -> SelectedConversation {
     let no_line = Default::default();
     let line = conversation.line.as_ref().unwrap_or(&no_line);
     let list = match conversation.place {
@@ -385,9 +427,23 @@ fn describe(number: usize, conversation: &Conversation, members: BTreeSet<String
         purpose: line.purpose.clone(),
         is_archived: line.deleted_at != 0,
         members,
+        has_guests,
         first: conversation.first,
         second_ms: conversation.second_ms,
         messages: conversation.messages,
+    }
+}
+
+/// Gives each entry those of its signs that no other user has.
+fn add_signs(users: &mut [SelectedUser]) {
+    let mut counts = BTreeMap::<String, usize>::new();
+    for sign in users.iter().flat_map(|user| &user.signs) {
+        *counts.entry(sign.clone()).or_default() += 1;
+    }
+
+    for user in users {
+        user.signs.retain(|sign| counts[sign] == 1);
+        user.entry["signs"] = user.signs.clone().into();
     }
 }
 
