@@ -51,6 +51,8 @@ const FATAL: &str = "huge photo";
 const SET_ASIDE_WITHIN: Duration = Duration::from_secs(300);
 const LIMITS: FileLimits = FileLimits { size_max: 100, upload_ms: 15_000 };
 const SCAN_TIMEOUT: Duration = Duration::from_secs(2);
+/// The longest time for which a crash waits for a scan.
+const SCAN_WAIT: Duration = Duration::from_secs(2);
 /// The longest time for which a node runs without its volume, in milliseconds.
 const UNMOUNTED_MS_MAX: u64 = 20_000;
 /// The time within which all nodes are back, and all jobs and sweeps have run.
@@ -211,6 +213,11 @@ async fn inject_faults(scenario: &Scenario, span: Duration) {
     let until = world.now() + span;
     while world.now() < until {
         world.sleep(Duration::from_millis(rng.below(5000))).await;
+        let deadline = world.now() + SCAN_WAIT;
+        while scenario.state.lock().scanning.is_none() && world.now() < deadline {
+            world.sleep(POLL_INTERVAL).await;
+        }
+
         if fixture.all_run() {
             let scanning = scenario.state.lock().scanning.take();
             world.count("files.crashes_during_scans", u64::from(scanning.is_some()));

@@ -32,7 +32,7 @@ fn a_post_of_a_day_costs_at_most_five_reads_and_its_marks_cost_none() {
                 team.invite(&people[number]).await;
             }
             let mut parent = Value::Null;
-            let mut total = 0;
+            let mut all = Vec::new();
             reads.take();
             for number in 0..POSTS {
                 let author = &people[number % members];
@@ -46,13 +46,13 @@ fn a_post_of_a_day_costs_at_most_five_reads_and_its_marks_cost_none() {
                 pass(team, pause_s).await;
                 // The jobs that are due at the same instant end first.
                 team.node.context.host.sleep(Duration::from_millis(7)).await;
-                total += reads.take().values().sum::<u64>();
+                all.extend(reads.take());
                 if thread.is_null() {
                     for reader in &people[..5] {
                         team.call(reader, "conversations.mark", json!({ "ts": ts })).await;
                     }
                     let mut of_marks = reads.take();
-                    total += of_marks.values().sum::<u64>();
+                    all.extend(of_marks.clone());
                     // A busy workspace's rate limits are read in the background.
                     of_marks.retain(|name, count| (*name, *count) != ("item", 1));
                     // A receipt may activate the log of an author who has been idle.
@@ -64,8 +64,12 @@ fn a_post_of_a_day_costs_at_most_five_reads_and_its_marks_cost_none() {
                     parent = ts;
                 }
             }
+
+            let mut by_name = BTreeMap::<_, u64>::new();
+            all.into_iter().for_each(|(name, count)| *by_name.entry(name).or_default() += count);
+            let total: u64 = by_name.values().sum();
             println!("{members} people, a post in {pause_s} s: {total} reads for {POSTS} posts");
-            assert!(total <= 5 * POSTS as u64, "{total} reads");
+            assert!(total <= 5 * POSTS as u64, "{by_name:?}");
         });
     }
 }
