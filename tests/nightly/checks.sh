@@ -218,9 +218,10 @@ simulate_for() {
 nightly_check_scenarios() {
   build_suite
   WAGGLE_UNREAD_SEEDS=50 rust_tests unread 'test(slack::inbox::generated::)'
-  # Seed 5 crashed a node at the end of its start, and seed 23 lost the account of a member.
+  # Seed 5 crashed a node at the end of its start, and seed 23 lost the account of a member. In seed 10, a notice
+  # quoted a scheduled message of a deleted channel.
   local kept
-  for kept in 5 23; do
+  for kept in 5 10 23; do
     simulate "surfaces-regions-$kept" --scenario surfaces-regions --seeds "$kept"
   done
   # In these seeds, a message kept the name of a file that was deleted while it was posted.

@@ -1,6 +1,8 @@
 //! Timers: scheduled messages, reminders and the end of a snooze. The tests wait for each as an RTM frame.
 
 use crate::prelude::in_process::*;
+use actors_model::item_table::PutCondition;
+use proto::v1::ItemKind;
 
 /// Returns the timestamp `ms` milliseconds from now, by the node's clock.
 fn ts_after(node: &LocalNode, ms: u64) -> String {
@@ -73,6 +75,29 @@ fn author_is_notified_if_a_scheduled_message_cannot_be_posted() {
         assert_eq!(frame["text"], text);
         let history = node.history(&ann, frame["channel"].str()).await;
         assert_eq!(history[0]["text"], text, "the notice is also in the history");
+    });
+}
+
+#[test]
+fn a_message_that_falls_due_during_the_deletion_of_its_channel_is_not_quoted() {
+    LocalNode::paused(MemoryStore::new(), async |node| {
+        node.admin("workspace.create", json!({ "name": "acme" })).await;
+        let (ann, channel) = node.person_in("ann", "tea").await;
+        schedule(node, &ann, &channel, "secret", 60_000).await;
+        let log = Context::user(&ann.ids().0, &ann.ids().1);
+        let scheduled = async || node.context.all_items(&log, ItemKind::Scheduled).await.unwrap();
+        let (id, row) = scheduled().await.remove(0);
+
+        // The message is put back, as if the deletion had not reached it yet.
+        node.operate("channel.delete", json!({ "channel": "tea", "confirm": "tea" })).await;
+        node.until("the deletion removes the message", async || scheduled().await.is_empty()).await;
+        node.context.host.sleep(Duration::from_secs(10)).await;
+        node.context.put_item(&log, &id, row.what.unwrap(), PutCondition::Absent).await.unwrap();
+        node.context.host.sleep(Duration::from_secs(90)).await;
+
+        assert_eq!(scheduled().await, []);
+        let own = node.ok(&ann, "conversations.open", json!({ "users": ann.id })).await;
+        assert_eq!(node.history(&ann, own["channel"]["id"].str()).await, json!([]));
     });
 }
 

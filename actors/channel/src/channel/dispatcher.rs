@@ -8,8 +8,10 @@ use crate::router::{Router, back_off};
 use crate::{file_shares, home};
 use actors_model::command::{Command, Operation};
 use actors_model::{follow_ups, unread};
+use actors_store::live::with_deleted;
 use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError};
 use cluster::host::{FaultPoint, Host};
+use proto::code;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
@@ -46,7 +48,7 @@ impl ActiveChannel {
                         }
                     }
                 }
-                let refusal = match is_new {
+                let mut refusal = match is_new {
                     true if has_files => {
                         Box::pin(file_shares::post_scheduled(&router, &*store, &log, command.clone()))
                             .await
@@ -62,6 +64,16 @@ impl ActiveChannel {
                     }
                     // The refusal is permanent (the user no longer exists, for example), so the follow-up is complete.
                     tracing::warn!(?log, %refusal, "follow-up refused");
+                }
+                if refusal == Some(Refusal::Named(code::CHANNEL_NOT_FOUND)) {
+                    // A notice would quote the message, which the deletion of its channel is about to remove.
+                    match Box::pin(is_deleted(&*store, &log)).await {
+                        Ok(true) => refusal = None,
+                        Ok(false) => {}
+                        Err(error) => {
+                            return tracing::debug!(?log, %error, "cannot check a refusal; will retry");
+                        }
+                    }
                 }
                 host.fault(FaultPoint::AfterFollowUp);
                 if let Some(settled) =
@@ -85,6 +97,11 @@ impl ActiveChannel {
         }
         self.run_follow_ups();
     }
+}
+
+async fn is_deleted(store: &dyn Store, log: &LogId) -> Result<bool, StoreError> {
+    let Some(channel) = log.channel.conversation() else { return Ok(false) };
+    Ok(with_deleted(store).conversation(&log.workspace, channel).await?.is_some_and(|row| row.deleted))
 }
 
 /// Gives a timer's post the id of its occurrence. Returns false if an earlier home has posted it: a failover can keep
