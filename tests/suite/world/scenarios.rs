@@ -68,9 +68,14 @@ fn generated_calls_replay_to_the_byte_and_survive_a_move() {
 /// Only the nightly run has this test.
 #[test]
 fn every_surface_succeeds_and_is_refused_in_a_batch_of_generated_calls() {
-    /// These need a dead node or region.
-    const NEEDS_A_LOSS: [&str; 3] =
-        ["command:cluster.forget", "command:region.failover", "command:region.override"];
+    /// These need the loss of a file storage, a store, a node or a region.
+    const NEEDS_A_LOSS: [&str; 5] = [
+        "command:cluster.adopt_files",
+        "command:cluster.confirm_restore",
+        "command:cluster.forget",
+        "command:region.failover",
+        "command:region.override",
+    ];
     let mut runs = simulate("surfaces", "", &format!("1..{}", surfaces::BATCH_SEEDS));
     // A move, a `sync` and an `async` failover, and a move with crashes on Cassandra.
     runs.extend(["2..4", "13"].into_iter().flat_map(|seeds| simulate("surfaces-regions", "", seeds)));

@@ -10,6 +10,9 @@ use proto::ts::Micros;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
+/// The content of every exported archive.
+const CONTENT: &str = "archive";
+
 struct SimRunner {
     peers: Peers,
     started_us: Micros,
@@ -51,7 +54,7 @@ impl SimRunner {
         }
         self.peers.deliver(job.user.as_str(), "an archive", Some(began), responses);
         // An archive outlasts the deletion of single messages, so this one holds no markers.
-        blobs.keep(&job.blob(), "archive".into()).await.ok().map(drop)
+        blobs.keep(&job.blob(), CONTENT.into()).await.ok().map(drop)
     }
 }
 
@@ -61,6 +64,9 @@ impl Runner for SimRunner {
         let mut status = job.status.clone();
         context.host.clone().spawn("archive job", async move {
             status.state = Box::pin(self.run(&context, &job)).await.map_or(State::Failed, |()| State::Done);
+            if status.kind != Kind::Import {
+                status.bytes = CONTENT.len() as u64;
+            }
             if job.report(&context, &status).await == Ok(false) {
                 job.remove_blob(&context).await;
             }
