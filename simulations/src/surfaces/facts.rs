@@ -71,6 +71,8 @@ pub(super) struct Fold {
     pub(super) subjects: BTreeMap<usize, Subject>,
     /// The messages that were deleted or edited, by channel and time.
     pub(super) replaced_messages: BTreeSet<(String, Micros)>,
+    /// The time of each channel's deletion.
+    pub(super) deleted_us: BTreeMap<String, Micros>,
     pub(super) deleted_files: BTreeSet<String>,
     /// The files of deleted messages. They stay with their owners when the channel is deleted.
     pub(super) unshared_files: BTreeSet<String>,
@@ -266,7 +268,10 @@ impl Fold {
             Body::Archived(_) => channel.is_restricted = true,
             Body::ItemKept(kept) if kept.id == "posting" => channel.is_restricted = true,
             Body::ItemKept(kept) if kept.id == "private" => channel.kind = ConversationKind::Private,
-            Body::Erased(erased) => channel.is_deleted |= erased.closed,
+            Body::Erased(erased) if erased.closed => {
+                channel.is_deleted = true;
+                self.deleted_us.entry(id).or_insert(event.us);
+            }
             Body::Deleted(deleted) => _ = self.replaced_messages.insert((id, deleted.target_us)),
             Body::Edited(edited) if !edited.unfurled => {
                 _ = self.replaced_messages.insert((id, edited.target_us))

@@ -76,6 +76,14 @@ impl Markers {
     pub(super) fn subject<'a>(&'a self, fold: &'a Fold, number: usize) -> &'a Subject {
         let marker = &self.0[number];
         match (&marker.subject, fold.subjects.get(&number)) {
+            // A scheduled message that could not be posted while its channel existed has gone back to its author.
+            (Subject::Conversation(channel), Some(Subject::Message(other, us)))
+                if marker.surface == "chat.scheduleMessage"
+                    && other != channel
+                    && fold.deleted_us.get(channel).is_some_and(|deleted_us| us < deleted_us) =>
+            {
+                &Subject::Note
+            }
             // Other messages repeat a text that is kept elsewhere too, such as a reminder's.
             (_, Some(Subject::Message(..))) if marker.surface != "chat.postMessage" => &marker.subject,
             (Subject::Workspace, Some(found)) | (_, Some(found @ Subject::Message(..))) => found,
