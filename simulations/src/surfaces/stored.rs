@@ -142,6 +142,11 @@ impl Client {
     async fn check_once(&mut self, losses: &Losses) -> Checked {
         self.observe().await?;
         Box::pin(self.check_acks(losses)).await?;
+
+        // A message that shares an upload has the file's id as its key. If it is lost, no channel has the file.
+        let lost_posts = losses.report.iter().filter(|entry| entry.kind == "posted");
+        self.facts.fold.unshared_files.extend(lost_posts.map(|entry| entry.key.clone()));
+
         let installation = &self.transport.installation;
         for (number, site) in installation.sites().iter().enumerate() {
             let contents = Box::pin(self.contents(site)).await?;
