@@ -230,6 +230,8 @@ nightly_check_scenarios() {
   done
   # A session that joined many channels delivered nothing while it read their member rows one by one.
   simulate regions-kept --scenario regions --seeds 80594618986802
+  # A node stopped while the owners of the calm period were read.
+  simulate cells-kept --scenario cells --seeds 900009
   local scenario episodes
   while read -r scenario episodes; do
     simulate_for "scenario-$scenario" $SCENARIO_SECONDS "$episodes" --scenario "$scenario"

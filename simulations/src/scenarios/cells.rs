@@ -26,6 +26,8 @@ const OPS_ONE_IN: usize = 3;
 /// The calm period begins when the setup's traffic has ended.
 const CALM_FROM: Duration = Duration::from_secs(3);
 const CALM_UNTIL: Duration = Duration::from_secs(6);
+/// The time that the check at its end needs to read the owners of all slots.
+const CHECK_WITHIN: Duration = Duration::from_secs(1);
 
 /// A sequence of faults and orders, with its own checks.
 struct Episode {
@@ -71,7 +73,7 @@ fn plan(world: &World, settings: &Settings, episode: &Episode) -> Plan {
         fault: settings.fault.as_deref(),
     };
     let mut plan = generate::plan(&world.entropy("plan"), options);
-    let is_calm = |at_ms| Duration::from_millis(at_ms) <= CALM_UNTIL;
+    let is_calm = |at_ms| Duration::from_millis(at_ms) <= CALM_UNTIL + CHECK_WITHIN;
     plan.sites.truncate(1);
     plan.workspaces.iter_mut().for_each(|workspace| workspace.site = 0);
     // Filling a bucket first would take longer than the whole episode.
