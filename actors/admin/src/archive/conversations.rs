@@ -1,5 +1,5 @@
-//! Imports conversations. Each is matched by id, or by name if the imported history fits after the existing one.
-//! Otherwise it is created.
+//! Imports conversations. Each is matched by id, or by name if the imported history fits after the existing one and
+//! the merge gives no guest or outsider more to read. Otherwise it is created.
 //!
 //! Two conversations of one archive are never merged. A check returns the `namesake`, the channel that has the name. If
 //! that belongs to another conversation of the archive, the caller sets `separate`.

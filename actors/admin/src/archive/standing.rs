@@ -1,7 +1,8 @@
 //! Compares the standing that an archive gives an existing user with the one that they have here.
 //!
-//! An operator's import of a later archive takes access away from the accounts that an import has created. It grants
-//! none, and it does not undo what was decided here. Each difference that remains is reported.
+//! An operator's import of a later archive takes access away from the accounts that an import has created, and moves
+//! them to their new addresses. It grants no role, and it does not undo what was decided here. Each difference that
+//! remains is reported.
 
 use super::placement::DERIVED_ID_CHARS;
 use super::results::ImportedUsers;

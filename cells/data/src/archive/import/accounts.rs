@@ -244,7 +244,7 @@ impl Import<'_> {
                 .any(|owner| owners.get(&account.id) == Some(&&owner.name) && account.has_address_of(owner))
         };
 
-        // Whoever has an account's address can sign in to it, so the operator must correct that first.
+        // Sign-in links would go to the new holder of the address, so the operator must change it first.
         let matches = self.matches(users, accounts)?;
         for user in users.iter() {
             let Some(account) = matches.get(&user.name).map(|id| &accounts[id]) else { continue };
