@@ -1,5 +1,6 @@
 """Nightly backups, the file storage and restores of one server, with the mishaps of a few years."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -48,7 +49,14 @@ class Installation(HostingTest):
         return response.status, response.text
 
     def copies_of(self, content: str) -> list[pathlib.Path]:
-        return [file for file in self.uploads.rglob("*") if file.is_file() and file.read_bytes() == content.encode()]
+        """The node may remove files and folders meanwhile. Unlike `rglob`, `os.walk` passes over a removed folder."""
+        copies = []
+        for folder, _, names in os.walk(self.uploads):
+            for file in (pathlib.Path(folder, name) for name in names):
+                with contextlib.suppress(FileNotFoundError):
+                    if file.read_bytes() == content.encode():
+                        copies.append(file)
+        return copies
 
     def backup(self) -> pathlib.Path:
         file = self.folder() / "night.zip"
