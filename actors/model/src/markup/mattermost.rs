@@ -31,7 +31,7 @@ pub struct Translated {
 
 /// Translates a message. It loses no word, but in rare cases the formatting.
 pub fn translate(text: &str, resolve: Resolve<'_>) -> Translated {
-    let source = with_references(&standard::rewrite(&with_markdown_links(text)), resolve);
+    let source = with_resolved_names(&standard::rewrite(text), resolve);
     let converted = markdown::convert(&source);
 
     if !has_all_words(&source, &converted.markup) {
@@ -78,7 +78,10 @@ pub fn has_table(markdown: &str) -> bool {
 
 /// Returns standard Markdown, with a reference for each known name outside code and links.
 pub fn with_references(text: &str, resolve: Resolve<'_>) -> String {
-    let text = &with_markdown_links(text);
+    with_resolved_names(&standard::with_markdown_links(text), resolve)
+}
+
+fn with_resolved_names(text: &str, resolve: Resolve<'_>) -> String {
     let mut out = String::with_capacity(text.len());
     let mut copied = 0;
     for prose in prose_of(text) {
@@ -100,33 +103,6 @@ pub fn with_references(text: &str, resolve: Resolve<'_>) -> String {
                     copied = place + 1 + length;
                 }
             }
-        }
-    }
-    out + &text[copied..]
-}
-
-/// Rewrites Slack's `<url|label>`, which Mattermost also takes from integrations. Markdown would end it at a space.
-fn with_markdown_links(text: &str) -> String {
-    if !text.contains("<http") {
-        return text.to_owned();
-    }
-    let is_code =
-        |(event, _): &(Event<'_>, _)| matches!(event, Event::Code(_) | Event::Start(Tag::CodeBlock(_)));
-    let mut code = Parser::new(text).into_offset_iter().filter(is_code).map(|(_, range)| range).peekable();
-    let mut out = String::with_capacity(text.len());
-    let mut copied = 0;
-    for (at, _) in text.match_indices("<http") {
-        while code.next_if(|range| range.end <= at).is_some() {}
-        let rest = &text[at + 1..];
-        let inside =
-            rest.find(['<', '>', '\n']).filter(|end| rest[*end..].starts_with('>')).map(|end| &rest[..end]);
-        if let Some((url, label)) = inside.and_then(|inside| inside.split_once('|'))
-            && !code.peek().is_some_and(|range| range.contains(&at))
-            && !url.contains(' ')
-        {
-            let shown = label.replace('\\', "\\\\").replace('[', "\\[").replace(']', "\\]");
-            out.extend([&text[copied..at], "[", &shown, "](<", url, ">)"]);
-            copied = at + url.len() + label.len() + "<|>".len();
         }
     }
     out + &text[copied..]
@@ -255,6 +231,23 @@ mod tests {
     }
 
     #[test]
+    fn slacks_links_keep_their_address_and_label() {
+        for (text, markup) in [
+            ("Done!<https://a.example/__x__|2*3*4 [ok]>", "Done!<https://a.example/__x__|2*3*4 [ok]>"),
+            (
+                "<https://a.example|see https://b.example/_c_>",
+                "<https://a.example|see https://b.example/_c_>",
+            ),
+            ("<https://a.example/b\\_c|d>", "<https://a.example/b\\_c|d>"),
+            ("[a](<https://a.example/b|c>)", "<https://a.example/b%7Cc|a>"),
+            ("```a <https://a.example|b>\nc```", "```\na &lt;https://a.example|b&gt;\nc\n```"),
+            ("<http|grpc>", "&lt;http|grpc&gt;"),
+        ] {
+            assert_eq!(convert(text), markup, "{text}");
+        }
+    }
+
+    #[test]
     fn only_what_the_markup_cannot_show_gets_a_block() {
         for (text, needs_block) in [
             ("| a |\n|---|\n| 1 |", true),
@@ -302,17 +295,28 @@ mod tests {
     ];
     const PATHS: [&str; 5] = ["__init__.py", "a*b*c", "~ann/_x_/y", "?a=1&copy=2", "plain"];
 
-    /// Generates a post, and returns it with its words and addresses.
+    /// Generates a post, and returns it with its words and addresses. Some addresses are links in Slack's form.
     fn posts() -> impl Strategy<Value = (String, Vec<String>)> {
-        let path = prop::option::weighted(0.2, prop::sample::select(&PATHS[..]));
+        let path = prop::option::weighted(0.3, (prop::sample::select(&PATHS[..]), any::<bool>()));
         prop::collection::vec((prop::sample::select(&JOINTS[..]), path), 1..12).prop_map(|parts| {
             let mut text = String::new();
             let mut words = Vec::new();
             for (at, (joint, path)) in parts.into_iter().enumerate() {
-                let word = path.map_or(format!("word{at}x"), |path| format!("https://a{at}.example/{path}"));
-                let space = if path.is_some() { " " } else { "" };
-                text.extend([joint, space, &word, space]);
-                words.push(word);
+                let word = format!("word{at}x");
+                let Some((path, has_label)) = path else {
+                    text.extend([joint, &word]);
+                    words.push(word);
+                    continue;
+                };
+
+                let url = format!("https://a{at}.example/{path}");
+                if has_label {
+                    text.push_str(&format!("{joint} <{url}|{word} more> "));
+                    words.push(word);
+                } else {
+                    text.push_str(&format!("{joint} {url} "));
+                }
+                words.push(url);
             }
             (text, words)
         })

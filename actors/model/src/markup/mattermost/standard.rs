@@ -5,7 +5,7 @@
 
 use super::parser;
 use crate::markup::links;
-use pulldown_cmark::{Event, Tag};
+use pulldown_cmark::{Event, Parser, Tag};
 use std::ops::Range;
 
 /// Maximum length of a language's name after a fence, in bytes.
@@ -25,7 +25,46 @@ const SKIN_TONES: [(&str, u8); 5] = [
 
 /// Returns the standard Markdown for a text.
 pub(super) fn rewrite(text: &str) -> String {
-    with_standard_inlines(&with_standard_blocks(text))
+    // The blocks come first, because they decide what is code.
+    with_standard_inlines(&with_markdown_links(&with_standard_blocks(text)))
+}
+
+/// Rewrites Slack's `<url|label>`, which Mattermost also takes from integrations. Markdown would end it at a space.
+pub(super) fn with_markdown_links(text: &str) -> String {
+    if !text.contains("<http") {
+        return text.to_owned();
+    }
+
+    let is_code =
+        |(event, _): &(Event<'_>, _)| matches!(event, Event::Code(_) | Event::Start(Tag::CodeBlock(_)));
+    let mut code = Parser::new(text).into_offset_iter().filter(is_code).map(|(_, range)| range).peekable();
+    let mut out = String::with_capacity(text.len());
+    let mut copied = 0;
+    for (at, _) in text.match_indices("<http") {
+        while code.next_if(|range| range.end <= at).is_some() {}
+        let before = &text[copied..at];
+        let is_verbatim = code.peek().is_some_and(|range| range.contains(&at))
+            || before.ends_with('\\')
+            || before.ends_with("](");
+        let Some((url, label)) = slack_link_at(&text[at..]).filter(|_| !is_verbatim) else { continue };
+
+        // After an exclamation mark, the link would be an image.
+        match before.strip_suffix('!') {
+            Some(start) if !start.ends_with('\\') => out.extend([start, "\\!"]),
+            _ => out.push_str(before),
+        }
+        let shown = label.replace('\\', "\\\\").replace('[', "\\[").replace(']', "\\]");
+        out.extend(["[", &shown, "](<", &url.replace('\\', "\\\\"), ">)"]);
+        copied = at + url.len() + label.len() + "<|>".len();
+    }
+    out + &text[copied..]
+}
+
+/// Returns the address and the label of the `<url|label>` at the start of a text.
+fn slack_link_at(text: &str) -> Option<(&str, &str)> {
+    let rest = text.strip_prefix('<')?;
+    let end = rest.find(['<', '>', '\n']).filter(|end| rest[*end..].starts_with('>'))?;
+    rest[..end].split_once('|').filter(|(url, _)| url.contains("://") && !url.contains(' '))
 }
 
 /// Returns Slack's name for an emoji.
