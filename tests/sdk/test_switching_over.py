@@ -303,6 +303,35 @@ class Cases(Readers):
         self.set_address("cy", "eve@example.org")
         self.assertEqual(self.run_import(export("eve", "fay"))["users"], {"new": 0, "known": 4})
 
+    def test_renamed_people_who_joined_in_one_millisecond_keep_their_accounts(self) -> None:
+        def export(prefix: str) -> list[dict]:
+            names = [f"{prefix}{number}" for number in range(20)]
+            joins = [post(name, "joined", ms, type="system_join_channel") for name in names for ms in range(3)]
+            posts = [post(name, f"number{chr(97 + at)}", 1000) for at, name in enumerate(names)]
+            secret = direct(["ann", names[-1]], "ann", "secret", 2000)
+            return [*BASE, *(user(name, "plaza") for name in names), *joins, *posts, secret]
+
+        self.run_import(export("early"))
+        self.assertEqual(self.run_import(export("late"))["users"], {"new": 0, "known": 22})
+        accounts = self.accounts()
+        for at in range(20):
+            self.assertEqual(accounts[f"early{at}"]["email"], f"late{at}@example.org")
+
+    def test_two_renamed_people_with_one_stored_message_stop_the_import(self) -> None:
+        def export(*names: str) -> list[dict]:
+            return [*BASE, *(user(name, "plaza") for name in names), *(post(name, "yes", 0) for name in names)]
+
+        self.run_import(export("cy", "dee"))
+        plaza = self.client("cy").conversations_list()["channels"]
+        plaza = next(one["id"] for one in plaza if one["name"] == "plaza")
+        own = next(one for one in self.history(plaza, "cy") if one["user"] == self.accounts()["cy"]["id"])
+        self.client("cy").chat_delete(channel=plaza, ts=own["ts"])
+
+        self.assertIn("eve or fay can be the account dee", self.refusal(export("eve", "fay")))
+        self.set_address("cy", "eve@example.org")
+        self.set_address("dee", "fay@example.org")
+        self.assertEqual(self.run_import(export("eve", "fay"))["users"], {"new": 0, "known": 4})
+
     def test_what_has_vanished_is_reported_and_stays(self) -> None:
         thread = post("ann", "root", 0, replies=[said("bob", "reply", 1000)])
         self.run_import([*BASE, user("cy"), channel("old"), thread, post("ann", "far", 0, "old")])

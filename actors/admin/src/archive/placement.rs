@@ -30,8 +30,8 @@ pub const DERIVED_ID_CHARS: usize = 23;
 /// Maximum number of messages in a request.
 pub const MESSAGES_MAX: usize = 8_000;
 /// Number of free timestamps after which the search in a millisecond ends. Deletions leave such gaps.
-const GAP_MAX: u64 = 8;
-const MILLISECOND_US: Micros = 1000;
+pub(super) const GAP_MAX: u64 = 8;
+pub(super) const MILLISECOND_US: Micros = 1000;
 
 arguments! {
     /// Asks for the timestamps of messages.

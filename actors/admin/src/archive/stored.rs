@@ -1,5 +1,6 @@
 //! Tells the import of a later archive what the earlier ones have stored: which messages, and under which authors.
 
+use super::placement::{GAP_MAX, MILLISECOND_US};
 use super::target;
 use crate::{AdminError, arguments, define_commands, define_results, find, usage};
 use actors_context::Context;
@@ -8,7 +9,7 @@ use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::{ConversationKind, MessageKind, MessageRow};
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
@@ -38,8 +39,6 @@ define_commands! {
 
 /// Maximum number of samples in a request.
 pub const SAMPLES_MAX: usize = 200;
-/// Maximum number of messages of one millisecond that are compared with a sample.
-const MILLISECOND_MESSAGES_MAX: u64 = 16;
 
 arguments! {
     /// Asks for a page of the times of imported messages.
@@ -134,22 +133,47 @@ impl Authors {
             return usage(format!("samples must have at most {SAMPLES_MAX} entries"));
         }
 
-        let mut users = Vec::new();
-        for sample in &samples {
-            users.push(authors(context, &log, sample).await?);
+        let mut by_time = BTreeMap::<Micros, Vec<usize>>::new();
+        for (at, sample) in samples.iter().enumerate() {
+            by_time.entry(sample.us).or_default().push(at);
+        }
+
+        let mut users = vec![BTreeSet::new(); samples.len()];
+        for (us, positions) in by_time {
+            for (author, text) in imported_at(context, &log, us).await? {
+                for at in positions.iter().filter(|at| text.contains(&samples[**at].word)) {
+                    users[*at].insert(author.clone());
+                }
+            }
         }
         Ok(Found { users })
     }
 }
 
-/// The messages of one millisecond have consecutive microseconds.
-async fn authors(context: &Context, log: &LogId, sample: &Sample) -> Result<BTreeSet<String>, AdminError> {
-    let mut found = BTreeSet::new();
-    for us in sample.us..sample.us.saturating_add(MILLISECOND_MESSAGES_MAX) {
-        let Some(row) = context.store.message(log, us).await? else { break };
-        let has_word = row.content.as_ref().is_some_and(|content| content.text.contains(&sample.word));
-        if row.imported && has_word && !row.sender.is_empty() {
-            found.insert(row.sender);
+/// Returns the author and the text of each imported message of a millisecond. Their microseconds are consecutive,
+/// except where one has been deleted.
+async fn imported_at(
+    context: &Context,
+    log: &LogId,
+    from_us: Micros,
+) -> Result<Vec<(String, String)>, AdminError> {
+    let mut found = Vec::new();
+    let mut gap = 0;
+    for us in from_us..from_us.saturating_add(MILLISECOND_US) {
+        let Some(row) = context.store.message(log, us).await? else {
+            gap += 1;
+            if gap == GAP_MAX {
+                break;
+            }
+            continue;
+        };
+
+        gap = 0;
+        if let Some(content) = row.content
+            && row.imported
+            && !row.sender.is_empty()
+        {
+            found.push((row.sender, content.text));
         }
     }
     Ok(found)

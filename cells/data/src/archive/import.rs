@@ -1,6 +1,7 @@
 //! `waggle admin import`: imports the users, then each conversation in turn, with messages before reactions.
 
 mod accounts;
+mod authors;
 mod channel_ids;
 mod destination;
 mod files;

@@ -4,6 +4,7 @@
 //! do not change: an earlier import has stored them under the person's account. A wrong guess would double or expose
 //! private conversations, so the import stops in doubt.
 
+use super::authors::{Doubt, Evidence, Matches};
 use super::channel_ids::ChannelIds;
 use super::{BATCH_ROWS_MAX, Caller, Import};
 use crate::archive::mattermost::selection::{SelectedConversation, SelectedUser, Selection};
@@ -45,10 +46,6 @@ impl Account {
 
 /// The workspace's users, by id.
 type Accounts = BTreeMap<String, Account>;
-/// An account's id for some of the export's users, by name.
-type Matches = BTreeMap<String, String>;
-/// The accounts that may have written a user's messages, by the user's name.
-type Candidates = BTreeMap<String, BTreeSet<String>>;
 
 impl Import<'_> {
     /// Tells each entry of the selection which account it has, where its id, address and name do not.
@@ -63,15 +60,21 @@ impl Import<'_> {
         }
 
         let matches = self.matches(&selection.users, &accounts)?;
-        let mut candidates = self.channel_authors(&selection.users, channels)?;
+        let mut evidence = self.channel_authors(&selection.users, channels, &accounts)?;
+        let refusal = |doubt| in_doubt(&doubt, &accounts);
         if self.caller == Caller::Operator {
-            self.add_by_signs(&selection.users, &accounts, &mut candidates)?;
+            self.add_by_signs(&selection.users, &accounts, &mut evidence)?;
             let mut known = uncontested(&matches);
-            known.extend(decide(&candidates, &matches, &accounts)?);
-            candidates.extend(self.direct_partners(&selection.conversations, &known)?);
+            known.extend(evidence.decide(&matches).map_err(refusal)?);
+            for (name, partners) in self.direct_partners(&selection.conversations, &known)? {
+                evidence.replace(&name, existing(partners, &accounts));
+            }
         }
-        let mut authors = decide(&candidates, &matches, &accounts)?;
+
+        let mut authors = evidence.decide(&matches).map_err(refusal)?;
         self.add_predecessors(&selection.users, &mut authors, &accounts)?;
+        let imported = accounts.keys().filter(|id| is_derived(id));
+        evidence.require_accounts(&matches, &authors, imported).map_err(refusal)?;
 
         self.follow_authors(&mut selection.users, &authors, &accounts)?;
         self.require_certain_users(&selection.users)?;
@@ -116,7 +119,8 @@ impl Import<'_> {
         &self,
         users: &[SelectedUser],
         channels: &BTreeMap<usize, ChannelIds>,
-    ) -> Result<Candidates, ArchiveError> {
+        accounts: &Accounts,
+    ) -> Result<Evidence, ArchiveError> {
         let mut by_channel = BTreeMap::<&str, Vec<(&str, Value)>>::new();
         for user in users {
             for sample in &user.samples {
@@ -127,18 +131,18 @@ impl Import<'_> {
             }
         }
 
-        let mut candidates = Candidates::new();
+        let mut evidence = Evidence::default();
         for (channel, samples) in by_channel {
             for batch in samples.chunks(SAMPLES_MAX) {
                 let samples: Vec<&Value> = batch.iter().map(|(_, sample)| sample).collect();
                 let found: Found =
                     self.client.ask(Authors::VERB, json!({ "channel": channel, "samples": samples }))?;
                 for ((name, _), authors) in batch.iter().zip(found.users) {
-                    candidates.entry((*name).to_owned()).or_default().extend(authors);
+                    evidence.add(name, existing(authors, accounts));
                 }
             }
         }
-        Ok(candidates)
+        Ok(evidence)
     }
 
     /// Looks up the signs that earlier imports have recorded, for the users whose posts are not here.
@@ -146,9 +150,9 @@ impl Import<'_> {
         &self,
         users: &[SelectedUser],
         accounts: &Accounts,
-        candidates: &mut Candidates,
+        evidence: &mut Evidence,
     ) -> Result<(), ArchiveError> {
-        let unknown = users.iter().filter(|user| candidates.get(&user.name).is_none_or(BTreeSet::is_empty));
+        let unknown = users.iter().filter(|user| !evidence.has(&user.name));
         let signs: Vec<(&String, &String)> =
             unknown.flat_map(|user| user.signs.iter().map(|sign| (&user.name, sign))).collect();
 
@@ -156,8 +160,7 @@ impl Import<'_> {
             let entries: Vec<Value> = batch.iter().map(|(_, sign)| json!({ "id": sign })).collect();
             let found = self.check_users(&entries)?;
             for (name, sign) in batch {
-                let account = found.ids.get(*sign).filter(|account| accounts.contains_key(*account));
-                candidates.entry((*name).clone()).or_default().extend(account.cloned());
+                evidence.add(name, existing(found.ids.get(*sign).cloned(), accounts));
             }
         }
         Ok(())
@@ -168,8 +171,8 @@ impl Import<'_> {
         &self,
         conversations: &[SelectedConversation],
         known: &Matches,
-    ) -> Result<Candidates, ArchiveError> {
-        let mut candidates = Candidates::new();
+    ) -> Result<BTreeMap<String, BTreeSet<String>>, ArchiveError> {
+        let mut candidates = BTreeMap::new();
         let mut tries = BTreeMap::<&String, usize>::new();
         let mut direct: Vec<_> = conversations.iter().filter(|one| one.mention.is_empty()).collect();
         direct.sort_by_key(|conversation| conversation.first);
@@ -368,34 +371,33 @@ fn uncontested(matches: &Matches) -> Matches {
     single
 }
 
-/// Returns the account that has written each user's messages. Fails if that is not certain.
-fn decide(candidates: &Candidates, matches: &Matches, accounts: &Accounts) -> Result<Matches, ArchiveError> {
-    let is_confirmed = |name: &String, id: &String| candidates.get(name).is_some_and(|ids| ids.contains(id));
-    let mut authors: Matches = matches.clone();
-    authors.retain(|name, id| is_confirmed(name, id));
-    let mut taken: BTreeSet<String> = authors.values().cloned().collect();
+fn existing(ids: impl IntoIterator<Item = String>, accounts: &Accounts) -> BTreeSet<String> {
+    ids.into_iter().filter(|id| accounts.contains_key(id)).collect()
+}
 
-    // Several people can post in one millisecond. Those with the fewest candidates go first.
-    let mut open: Vec<_> = candidates.iter().filter(|(name, _)| !authors.contains_key(*name)).collect();
-    open.sort_by_key(|(_, ids)| ids.len());
-    for (name, ids) in open {
-        let free: Vec<&Account> = ids.difference(&taken).filter_map(|id| accounts.get(id)).collect();
-        match free[..] {
-            [] => {}
-            [account] => {
-                taken.insert(account.id.clone());
-                authors.insert(name.clone(), account.id.clone());
-            }
-            [one, other, ..] => {
-                return Err(ArchiveError::unusable(format!(
-                    "{name} has been renamed, and can be the account {} or {} here. Give the right account the \
-                     address that {name} has in the export, or for a bot that name",
-                    one.name, other.name
-                )));
-            }
+fn in_doubt(doubt: &Doubt, accounts: &Accounts) -> ArchiveError {
+    let name_of = |id: &String| &accounts[id].name;
+    let (name, finding) = match doubt {
+        Doubt::TwoAccounts { user, accounts: [one, other] } => (
+            user,
+            format!("has been renamed, and can be the account {} or {} here", name_of(one), name_of(other)),
+        ),
+        Doubt::TwoUsers { users: [user, other], account } => {
+            (user, format!("or {other} can be the account {} here", name_of(account)))
         }
-    }
-    Ok(authors)
+        Doubt::NoAccount { user, unclaimed } => (
+            user,
+            format!(
+                "wrote messages in the time of an earlier import, and can be the account {} here, or one that must \
+                 still be created",
+                name_of(unclaimed)
+            ),
+        ),
+    };
+
+    ArchiveError::unusable(format!(
+        "{name} {finding}. Give the right account the address that {name} has in the export, or for a bot that name"
+    ))
 }
 
 fn address_has_passed(user: &SelectedUser, account: &Account) -> ArchiveError {

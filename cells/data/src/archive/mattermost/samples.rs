@@ -3,7 +3,8 @@
 use super::lines::Post;
 use std::collections::BTreeMap;
 
-/// Number of posts that are kept for each user and team. Some of them may have been deleted here.
+/// Number of posts with a word, and of those without one, that are kept for each user and team. Some of them may have
+/// been deleted here.
 const SAMPLES_MAX: usize = 3;
 /// Maximum length of a sample's word, in characters.
 const WORD_CHARS_MAX: usize = 32;
@@ -18,9 +19,16 @@ pub(in crate::archive) struct Sample {
     pub(in crate::archive) word: String,
 }
 
-/// The samples by user and team, earliest first.
+/// The samples by user and team.
 #[derive(Default)]
-pub(in crate::archive) struct Samples(BTreeMap<String, BTreeMap<String, Vec<Sample>>>);
+pub(in crate::archive) struct Samples(BTreeMap<String, BTreeMap<String, Earliest>>);
+
+/// A user's earliest posts in a team, in order. They are often notices, which many people can share a millisecond with.
+#[derive(Default)]
+struct Earliest {
+    with_word: Vec<Sample>,
+    without_word: Vec<Sample>,
+}
 
 impl Samples {
     pub(super) fn offer(&mut self, team: &str, conversation: usize, post: &Post) {
@@ -29,16 +37,19 @@ impl Samples {
             return;
         }
 
-        let kept = self.0.entry(post.user.clone()).or_default().entry(team.to_owned()).or_default();
+        let earliest = self.0.entry(post.user.clone()).or_default().entry(team.to_owned()).or_default();
+        let word = word(post);
+        let kept = if word.is_empty() { &mut earliest.without_word } else { &mut earliest.with_word };
         if kept.get(SAMPLES_MAX - 1).is_none_or(|last| post.create_at < last.ms) {
-            kept.push(Sample { ms: post.create_at, conversation, word: word(post) });
+            kept.push(Sample { ms: post.create_at, conversation, word });
             kept.sort_unstable();
             kept.truncate(SAMPLES_MAX);
         }
     }
 
     pub(super) fn of(&self, user: &str) -> Vec<Sample> {
-        self.0.get(user).into_iter().flat_map(BTreeMap::values).flatten().cloned().collect()
+        let teams = self.0.get(user).into_iter().flat_map(BTreeMap::values);
+        teams.flat_map(|earliest| earliest.with_word.iter().chain(&earliest.without_word)).cloned().collect()
     }
 }
 
