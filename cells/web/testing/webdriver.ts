@@ -11,6 +11,8 @@ import type { Untyped } from "./server";
 
 const COMMAND_TIMEOUT_MS = 60_000;
 const ELEMENT_TIMEOUT_MS = 15_000;
+/** An element that keeps its place for this many frames has stopped moving. */
+const STILL_FRAMES = 3;
 export const [BACKSPACE, ENTER, ESCAPE] = ["\uE003", "\uE007", "\uE00C"];
 
 const FIREFOX_PREFERENCES = {
@@ -65,6 +67,26 @@ const ENGINES = {
 async function listen(server: Server): Promise<number> {
   await once(server.listen(0, "127.0.0.1"), "listening");
   return (server.address() as AddressInfo).port;
+}
+
+/** Runs in the page. */
+async function untilStill(selector: string, frames: number): Promise<void> {
+  let last = "";
+  for (let still = 0; still < frames; ) {
+    await new Promise(requestAnimationFrame);
+    const place = JSON.stringify(document.querySelector(selector)?.getBoundingClientRect() ?? null);
+    still = place === last ? still + 1 : 0;
+    last = place;
+  }
+}
+
+/** Runs in the page. Records what the next press of the mouse reaches, if that is not the element. */
+function recordMiss(selector: string): void {
+  const record = (event: Event): void => {
+    const target = event.target as Element;
+    if (!target.closest(selector)) sessionStorage.setItem("miss", (target.cloneNode() as Element).outerHTML);
+  };
+  addEventListener("pointerdown", record, { capture: true, once: true });
 }
 
 export class Driver {
@@ -134,13 +156,20 @@ export class Driver {
     return this.evaluate((all) => [...document.querySelectorAll(all)].map((one) => one.textContent), selector);
   }
 
+  /** Waits until an element has stopped moving. The pointer would otherwise go to where it was. */
   async hover(selector: string, ...then: object[]): Promise<void> {
-    const actions = [{ type: "pointerMove", origin: await this.find(selector), x: 0, y: 0 }, ...then];
+    const origin = await this.find(selector);
+    await this.evaluate(untilStill, selector, STILL_FRAMES);
+
+    const actions = [{ type: "pointerMove", origin, x: 0, y: 0 }, ...then];
     await this.command("actions", { actions: [{ type: "pointer", id: "mouse", actions }] });
   }
 
-  click(selector: string): Promise<void> {
-    return this.hover(selector, { type: "pointerDown", button: 0 }, { type: "pointerUp", button: 0 });
+  /** Fails if the click reaches another element. */
+  async click(selector: string): Promise<void> {
+    await this.evaluate(recordMiss, selector);
+    await this.hover(selector, { type: "pointerDown", button: 0 }, { type: "pointerUp", button: 0 });
+    expect(await this.evaluate(() => sessionStorage.getItem("miss")), `the click on ${selector}`).toBeNull();
   }
 
   /** Presses keys, wherever the focus is. */
