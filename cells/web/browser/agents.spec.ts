@@ -116,6 +116,8 @@ test("on a phone, a guest starts, stops and renames an agent's session", async (
   await page.getByLabel("Title").fill("Week 12");
   await button(page, "Save").click();
   await expect(button(pane, "Week 12")).toBeVisible();
+  // The new title can arrive before the answer that closes the dialog. Back would then close only the dialog.
+  await expect(page.getByLabel("Title")).toHaveCount(0);
   await page.goBack();
   await expect(list(page)).toBeVisible();
   await inspect(page, "agent-closed");
