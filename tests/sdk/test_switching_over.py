@@ -300,8 +300,31 @@ class Cases(Readers):
 
         self.run_import(export("cy", "dee"))
         self.assertIn("can be the account", self.refusal(export("eve", "fay")))
+
+        # The address alone may have passed to the other one.
         self.set_address("cy", "eve@example.org")
+        self.assertIn("can be the account", self.refusal(export("eve", "fay")))
+
+        self.admin("user", "rename", "cy", "--handle", "eve")
         self.assertEqual(self.run_import(export("eve", "fay"))["users"], {"new": 0, "known": 4})
+
+    def test_silent_people_who_swap_their_addresses_stop_the_import(self) -> None:
+        def export(first: str, second: str) -> list[dict]:
+            people = [user("cy", email=f"{first}@example.org"), user("dee", email=f"{second}@example.org")]
+            posts = [direct(["ann", "cy"], "ann", "to cy", 0), direct(["ann", "dee"], "ann", "to dee", 9)]
+            return [*BASE, *people, *posts]
+
+        self.run_import(export("cy", "dee"))
+        self.assertIn("someone else's", self.refusal(export("dee", "cy")))
+
+    def test_notes_do_not_follow_an_address_without_evidence(self) -> None:
+        def export(name: str) -> list[dict]:
+            return [*BASE, user(name, email="desk@example.org"), direct([name], name, "a note", 0)]
+
+        self.run_import(export("cy"))
+        self.assertIn("only the name or the address of the account cy", self.refusal(export("eve")))
+        self.admin("user", "rename", "cy", "--handle", "eve")
+        self.assert_nothing_new(self.run_import(export("eve")))
 
     def test_renamed_people_who_joined_in_one_millisecond_keep_their_accounts(self) -> None:
         def export(prefix: str) -> list[dict]:

@@ -60,21 +60,29 @@ impl Import<'_> {
         }
 
         let matches = self.matches(&selection.users, &accounts)?;
+        let unchanged = unchanged(&selection.users, &matches, &accounts);
         let mut evidence = self.channel_authors(&selection.users, channels, &accounts)?;
         let refusal = |doubt| in_doubt(&doubt, &accounts);
         if self.caller == Caller::Operator {
             self.add_by_signs(&selection.users, &accounts, &mut evidence)?;
-            let mut known = uncontested(&matches);
-            known.extend(evidence.decide(&matches).map_err(refusal)?);
-            for (name, partners) in self.direct_partners(&selection.conversations, &known)? {
-                evidence.replace(&name, existing(partners, &accounts));
+
+            // A user who matches by only a name or an address is looked for before others are found through them.
+            let mut certain = uncontested(&matches);
+            certain.retain(|name, _| unchanged.contains(name));
+            for mut known in [certain, uncontested(&matches)] {
+                known.extend(evidence.decide(&matches, &unchanged).map_err(refusal)?);
+                for (name, partners) in self.direct_partners(&selection.conversations, &known)? {
+                    evidence.replace(&name, existing(partners, &accounts));
+                }
             }
         }
 
-        let mut authors = evidence.decide(&matches).map_err(refusal)?;
+        let mut authors = evidence.decide(&matches, &unchanged).map_err(refusal)?;
         self.add_predecessors(&selection.users, &mut authors, &accounts)?;
         let imported = accounts.keys().filter(|id| is_derived(id));
         evidence.require_accounts(&matches, &authors, imported).map_err(refusal)?;
+        let is_certain = |name: &String| unchanged.contains(name) || authors.contains_key(name);
+        self.require_checked_partners(&selection.conversations, &matches, &accounts, is_certain)?;
 
         self.follow_authors(&mut selection.users, &authors, &accounts)?;
         self.require_certain_users(&selection.users)?;
@@ -203,6 +211,29 @@ impl Import<'_> {
             }
         }
         Ok(candidates)
+    }
+
+    /// Fails if a direct conversation would go to an imported account by only a name or an address, unchecked.
+    fn require_checked_partners(
+        &self,
+        conversations: &[SelectedConversation],
+        matches: &Matches,
+        accounts: &Accounts,
+        is_certain: impl Fn(&String) -> bool,
+    ) -> Result<(), ArchiveError> {
+        for conversation in conversations.iter().filter(|one| one.mention.is_empty() && one.first.is_some()) {
+            if self.caller == Caller::Operator && conversation.members.iter().any(&is_certain) {
+                continue;
+            }
+
+            for user in conversation.members.iter().filter(|name| !is_certain(name)) {
+                if let Some(account) = matches.get(user).filter(|account| is_derived(account)) {
+                    let doubt = Doubt::NoEvidence { user: user.clone(), account: account.clone() };
+                    return Err(in_doubt(&doubt, accounts));
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Decides, without messages, about an account whose id derives from another user's address or name. It belongs to
@@ -371,6 +402,15 @@ fn uncontested(matches: &Matches) -> Matches {
     single
 }
 
+/// Returns the names of the users whose matching account has their name, and their address if they have one.
+fn unchanged(users: &[SelectedUser], matches: &Matches, accounts: &Accounts) -> BTreeSet<String> {
+    let is_unchanged = |user: &&SelectedUser| {
+        let Some(account) = matches.get(&user.name).map(|id| &accounts[id]) else { return false };
+        account.name == user.name && (user.address().is_empty() || account.has_address_of(user))
+    };
+    users.iter().filter(is_unchanged).map(|user| user.name.clone()).collect()
+}
+
 fn existing(ids: impl IntoIterator<Item = String>, accounts: &Accounts) -> BTreeSet<String> {
     ids.into_iter().filter(|id| accounts.contains_key(id)).collect()
 }
@@ -385,6 +425,9 @@ fn in_doubt(doubt: &Doubt, accounts: &Accounts) -> ArchiveError {
         Doubt::TwoUsers { users: [user, other], account } => {
             (user, format!("or {other} can be the account {} here", name_of(account)))
         }
+        Doubt::NoEvidence { user, account } => {
+            (user, format!("has only the name or the address of the account {} here", name_of(account)))
+        }
         Doubt::NoAccount { user, unclaimed } => (
             user,
             format!(
@@ -396,7 +439,7 @@ fn in_doubt(doubt: &Doubt, accounts: &Accounts) -> ArchiveError {
     };
 
     ArchiveError::unusable(format!(
-        "{name} {finding}. Give the right account the address that {name} has in the export, or for a bot that name"
+        "{name} {finding}. Give the right account the name and the address that {name} has in the export"
     ))
 }
 

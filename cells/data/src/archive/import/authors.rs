@@ -25,6 +25,11 @@ pub(super) enum Doubt {
         users: [String; 2],
         account: String,
     },
+    /// No message shows whether the user has been renamed, or has taken over the account's name or address.
+    NoEvidence {
+        user: String,
+        account: String,
+    },
     /// Only other people's accounts fit the user's messages, and an imported account has no user.
     NoAccount {
         user: String,
@@ -51,14 +56,19 @@ impl Evidence {
     }
 
     /// Returns the account that has written each user's messages. `matches` has the accounts by address and name.
-    pub(super) fn decide(&self, matches: &Matches) -> Result<Matches, Doubt> {
+    /// An address or a name can pass to someone else, so it chooses among several accounts only for the `unchanged`
+    /// users, whose account has both.
+    pub(super) fn decide(&self, matches: &Matches, unchanged: &BTreeSet<String>) -> Result<Matches, Doubt> {
         let mut authors = Matches::new();
 
         // Each round settles some users, which takes their accounts from all others.
         loop {
             let open = self.open(&authors);
             let mut settled = matches.clone();
-            settled.retain(|user, account| open.get(user).is_some_and(|accounts| accounts.contains(account)));
+            settled.retain(|user, account| {
+                let Some(accounts) = open.get(user) else { return false };
+                accounts.contains(account) && (accounts.len() == 1 || unchanged.contains(user))
+            });
             if settled.is_empty() {
                 settled = sole_claims(&open)?;
             }
@@ -184,7 +194,8 @@ mod tests {
                 matches.extend(self.addresses[person].map(|account| (name.clone(), account.to_string())));
             }
 
-            let authors = evidence.decide(&matches)?;
+            let unchanged = names.iter().filter(|name| matches.get(*name) == Some(name)).cloned().collect();
+            let authors = evidence.decide(&matches, &unchanged)?;
             evidence.require_accounts(&matches, &authors, names.iter())?;
             let account = |name: &String| authors.get(name).or(matches.get(name)).cloned();
             Ok(names.iter().map(|name| (account(name), evidence.has(name))).collect())
@@ -228,5 +239,14 @@ mod tests {
         let accounts: Vec<_> =
             history.import().unwrap().into_iter().filter_map(|(account, _)| account).collect();
         assert_eq!(accounts, ["0", "1", "2"]);
+    }
+
+    #[test]
+    fn an_address_that_has_passed_between_people_with_like_messages_stops_the_import() {
+        for first in [None, Some(1)] {
+            let addresses = [first, Some(0), Some(2)];
+            let history = History { posted: bit(0, 0) | bit(1, 0), deleted_here: 0, addresses };
+            assert!(matches!(history.import(), Err(Doubt::TwoAccounts { .. })), "{history:?}");
+        }
     }
 }
