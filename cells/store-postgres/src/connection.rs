@@ -68,8 +68,8 @@ impl Connection {
         close: CancellationToken,
     ) -> Result<Self, Failure> {
         let connected = close.run_until_cancelled(Box::pin(config.connect(tls.clone()))).await;
-        let (client, mut socket) =
-            connected.ok_or(Failure::new(Cause::NoPrimary, "the primary has changed"))??;
+        let connected = connected.ok_or(Failure::new(Cause::NoPrimary, "the primary has changed"))?;
+        let (client, mut socket) = connected.map_err(Failure::of_login)?;
         let canceller = Canceller { token: client.cancel_token(), config, tls };
         let shared = Arc::new(Shared::default());
         let dropped = CancellationToken::new();

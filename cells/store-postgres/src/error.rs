@@ -3,7 +3,7 @@
 use actors_store::StoreError;
 use std::error::Error;
 use std::io;
-use tokio_postgres::error::{DbError, Severity};
+use tokio_postgres::error::{DbError, Severity, SqlState};
 
 /// The reason why the database cannot be used. No stored data was changed.
 #[derive(Debug, thiserror::Error)]
@@ -40,6 +40,8 @@ pub(crate) enum Cause {
     NoPrimary,
     /// It was not sent, because nothing listens at the server's port.
     NotListening,
+    /// It was not sent, because the server admits no further connection.
+    ConnectionLimit,
     /// It may have been committed.
     Unknown,
     /// It may have been committed, and the server or the network may be frozen.
@@ -57,6 +59,13 @@ impl Failure {
         Self { cause, text: text.into() }
     }
 
+    pub fn of_login(error: tokio_postgres::Error) -> Self {
+        if error.code() == Some(&SqlState::TOO_MANY_CONNECTIONS) {
+            return Self { cause: Cause::ConnectionLimit, ..error.into() };
+        }
+        error.into()
+    }
+
     pub fn of_read(self) -> StoreError {
         StoreError::Unavailable(self.text)
     }
@@ -65,7 +74,12 @@ impl Failure {
         match self.cause {
             Cause::Unknown | Cause::TimedOut => StoreError::Unknown(self.text),
             Cause::DiskFull => StoreError::Full(self.text),
-            Cause::Rejected | Cause::Conflict | Cause::NoWrites | Cause::NoPrimary | Cause::NotListening => {
+            Cause::Rejected
+            | Cause::Conflict
+            | Cause::NoWrites
+            | Cause::NoPrimary
+            | Cause::NotListening
+            | Cause::ConnectionLimit => {
                 StoreError::Unavailable(self.text)
             }
         }

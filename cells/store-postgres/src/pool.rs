@@ -20,6 +20,8 @@ use tokio_util::sync::CancellationToken;
 
 /// After a failed login, the pool is one connection smaller for this long.
 const LOGIN_BACKOFF: Duration = Duration::from_secs(5);
+/// The interval between logins while the server is at its limit and the pool has no connection to share.
+const LIMIT_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The primary, and the connections to it.
 struct Current {
@@ -126,6 +128,8 @@ impl Pool {
     }
 
     async fn take_or_wait(&self) -> Result<Connection, Failure> {
+        // Half of the time is left, so that the caller gets the server's refusal and not a timeout.
+        let retry_until = self.host.monotonic() + self.timeout() / 2;
         loop {
             let permits = self.current.lock().permits.clone();
             // The semaphore is closed when another primary is found.
@@ -147,7 +151,12 @@ impl Pool {
                 Err(failure) => failure,
             };
             if !self.current.lock().has_connections() {
-                return Err(failure);
+                if failure.cause != Cause::ConnectionLimit || self.host.monotonic() >= retry_until {
+                    return Err(failure);
+                }
+                // The server counts a connection that the pool has just closed until its process has ended.
+                self.host.sleep(LIMIT_RETRY_INTERVAL).await;
+                continue;
             }
             tracing::warn!(
                 cause = failure.text,

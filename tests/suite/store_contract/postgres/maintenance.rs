@@ -1,9 +1,9 @@
 //! A server that is locked or admits few connections.
 
 use super::super::builders::LogBuilder;
-use super::{open, open_with};
+use super::{MACHINE, config, open, open_with};
 use crate::prelude::in_process::*;
-use cells_store_postgres::PostgresStore;
+use cells_store_postgres::{Database, PostgresStore};
 use tests::harness::postgres::{Postgres, url_of};
 
 const CONNECTIONS: &str = "FROM pg_stat_activity WHERE usename = 'waggle'";
@@ -46,6 +46,25 @@ async fn few_connections_are_shared_and_the_loss_of_one_spares_the_others() -> R
     lock.release().await?;
     use_concurrently(&store, 2).await;
     assert_eq!(server.sql(&format!("SELECT pid {CONNECTIONS} ORDER BY pid")).await?, others);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_start_waits_until_the_server_admits_a_connection_again() -> Result<()> {
+    let server = Postgres::start(None)?;
+    let mut config = config(&url_of(&[&server]));
+    config.timeout_ms = 60_000;
+    let database = Database::connect(&MACHINE.host(), &config).await?;
+    server.sql("ALTER ROLE waggle CONNECTION LIMIT 0").await?;
+
+    let admit_after_refusal = async {
+        let is_refused = async || Ok(server.log()?.contains("too many connections").then_some(()));
+        eventually("a refused login", is_refused).await?;
+        server.sql("ALTER ROLE waggle CONNECTION LIMIT 1").await
+    };
+    let (store, admitted) = join(database.open(), admit_after_refusal).await;
+    admitted?;
+    use_concurrently(&store?, 0).await;
     Ok(())
 }
 
