@@ -205,10 +205,6 @@ impl CountedNode {
     }
 
     /// Returns the minute under which the store records an append now.
-    pub fn minute(&self) -> u64 {
-        self.machine.host().now_us() / 60_000_000
-    }
-
     pub fn blocking_calls(&self) -> u64 {
         self.blocking_calls.load(Relaxed)
     }

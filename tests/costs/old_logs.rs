@@ -11,8 +11,6 @@ use serde_json::json;
 
 /// Includes the post and the consumers' work for it.
 const LOAD_BYTES_MAX: f64 = 1_000_000.0;
-/// A slot's first append of a minute is not deferred, so the store copies its pages before the acknowledgement.
-const NEW_MINUTE_BYTES_MAX: f64 = 450_000.0;
 /// Includes what the first lookup allocates once. A full record has 48 bytes.
 const BYTES_KEPT_PER_OLD_KEY_MAX: f64 = 32.0;
 const BYTES_KEPT_PER_REPLY_MAX: f64 = 900.0;
@@ -62,9 +60,7 @@ fn slope(samples: &[f64]) -> f64 {
 /// Fills the first channel, restarts the node, and returns the bounds that it then exceeds.
 pub fn failures(node: CountedNode, token: &str, [old, young]: [&str; 2]) -> Result<Vec<String>> {
     let mut sender = Client::connect(node.port(), token, true)?;
-    let mut last_minute = 0;
     for _ in 0..OLD_POSTS / POSTS_IN_FLIGHT {
-        last_minute = node.minute();
         (0..POSTS_IN_FLIGHT).try_for_each(|_| sender.send(&client::post(old)))?;
         (0..POSTS_IN_FLIGHT).try_for_each(|_| sender.receive_ack())?;
     }
@@ -83,8 +79,6 @@ pub fn failures(node: CountedNode, token: &str, [old, young]: [&str; 2]) -> Resu
     post(&mut sender, &client::post(old))?;
     let load_bytes = (HeapStats::get().total_bytes - allocated_before) as f64;
     let load_reads = node.total_or_zero(KEY_READS) - reads_before;
-    let load_bytes_max =
-        LOAD_BYTES_MAX + if node.minute() > last_minute { NEW_MINUTE_BYTES_MAX } else { 0.0 };
 
     node.until_quiet();
     let heap_before = heap_bytes(&node);
@@ -101,7 +95,7 @@ pub fn failures(node: CountedNode, token: &str, [old, young]: [&str; 2]) -> Resu
     );
     let failures = [
         check("buckets of keys read to load an old log", load_reads, 0.0),
-        check("bytes allocated to load an old log", load_bytes, load_bytes_max),
+        check("bytes allocated to load an old log", load_bytes, LOAD_BYTES_MAX),
         check("bytes kept per old key", key_bytes, BYTES_KEPT_PER_OLD_KEY_MAX),
         check("bytes kept per reply", kept_per_reply, BYTES_KEPT_PER_REPLY_MAX),
     ];

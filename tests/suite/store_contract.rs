@@ -160,6 +160,7 @@ contract! {
         keys_of_a_bucket_are_listed_in_order,
         active_channels_are_found_by_slot_and_minute,
         the_last_active_channels_of_every_slot_are_found,
+        finished_follow_ups_are_recorded_only_for_the_same_head,
         append_after_a_clock_rollback_counts_as_recently_active,
         old_active_rows_make_room_for_new_ones,
         workspaces_never_mix;

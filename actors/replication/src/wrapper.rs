@@ -10,6 +10,7 @@ use actors_store::{
 };
 use proto::id::WorkspaceId;
 use proto::ts::Micros;
+use proto::v1::Head;
 use std::sync::Arc;
 
 /// An earlier owner's append that is younger than this may have landed after the last sweep.
@@ -58,6 +59,21 @@ impl Replication {
         };
         let released = self.release(&workspace, &append.log, generation, cause).await;
         released.map_err(|error| StoreError::Unknown(reason(error))).and(outcome)
+    }
+
+    /// Leaves out the workspaces that have a standby. A failover can lose a follow-up that is complete here, and this
+    /// region would not repeat it after the workspace has returned.
+    async fn record_followed(self, heads: Vec<(LogId, Head)>) -> Result<usize> {
+        let mut unshared = Vec::new();
+        for (log, head) in heads {
+            let Some(workspace) = workspace_of(&log) else { continue };
+            let record = self.record(&workspace).await?;
+            let has_standby = record.as_ref().is_some_and(|record| record.standby.is_some());
+            if !has_standby && self.check_home(record.as_deref()).is_ok() {
+                unshared.push((log, head));
+            }
+        }
+        self.0.store.record_followed(unshared).await
     }
 
     /// An owner acknowledges a retry from what it has loaded, so a load needs the same checks as an append.
@@ -148,6 +164,10 @@ impl Wrapper for ReplicatedStore {
             Some(workspace) => Box::pin(self.0.clone().append(workspace, append)),
             None => self.0.store().append_shared(append),
         }
+    }
+
+    fn record_followed(&self, heads: Vec<(LogId, Head)>) -> StoreFuture<usize> {
+        Box::pin(self.0.clone().record_followed(heads))
     }
 
     fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {

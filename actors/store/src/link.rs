@@ -133,6 +133,7 @@ mod tests {
         let refused = gateway.append(append.clone()).await.unwrap_err();
         assert!(matches!(&refused, StoreError::Unavailable(said) if said.contains(why)), "{refused}");
         assert!(gateway.claim(Vec::new()).await.is_err());
+        assert!(gateway.record_followed(Vec::new()).await.is_err());
         assert!(gateway.retain_views(&log, 0).await.is_err());
         assert!(crate::replica::reset(&gateway, &log).await.is_err());
         assert!(crate::replica::import(&gateway, &log, Vec::new(), 0).await.is_err());

@@ -152,6 +152,9 @@ impl Store for MemoryStore {
             outcome
         })
     }
+    fn record_followed(&self, heads: Vec<(LogId, Head)>) -> StoreFuture<usize> {
+        self.ready_with(|state| state.logs.record_followed(heads))
+    }
     fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>> {
         self.ready_with(|state| state.logs.head(log))
     }

@@ -125,7 +125,7 @@ impl RemoteStore {
         })
     }
 
-    /// Answers a lookup in an index from whole lists. A store without indexes rejects lookups as malformed.
+    /// Answers a lookup by simpler calls. A store of an earlier release rejects the lookups that it lacks as malformed.
     fn scan(&self, call: v1::StoreLookup) -> Result<ScanFuture<'_, Answer>, MalformedMessage> {
         fn answer<'a, T: WireResult>(
             scan: impl Future<Output = Result<T, StoreError>> + Send + 'a,
@@ -148,6 +148,12 @@ impl RemoteStore {
                 answer(indexes::scan_due(self, slots, of.until_us, after, limit))
             }
             Lookup::NewestChanges(_) => answer(std::future::ready(Ok(None::<BTreeMap<Slot, u64>>))),
+            Lookup::MemberAndConversation(of) => {
+                let workspace = of.workspace.parse()?;
+                let channel = of.channel.parse()?;
+                let member = self.member(&LogId::of_conversation(&workspace, &channel), &of.user.parse()?);
+                answer(futures::future::try_join(member, self.conversation(&workspace, &channel)))
+            }
             _ => return Err(MalformedMessage::Missing("scan")),
         })
     }

@@ -58,6 +58,9 @@ impl StoreService {
         let claims = &self.claims;
         Ok(match call {
             Call::Append(append) => respond(store.append(append.try_into()?)),
+            Call::RecordFollowed(heads) => {
+                respond(store.record_followed(ListPage::<LogId, Head>::from_wire(heads)?.rows))
+            }
             Call::RetainLog(of) => {
                 respond(store.retain_log(&log(of.log)?, of.before_us, count_from_wire(of.keep)))
             }
@@ -104,7 +107,7 @@ impl StoreService {
 fn is_write(call: &Call) -> bool {
     match call {
         Call::Enrol(StoreEnrol { joins, leaves }) => !joins.is_empty() || !leaves.is_empty(),
-        Call::ReplaceLayout(_) => true,
+        Call::ReplaceLayout(_) | Call::RecordFollowed(_) => true,
         Call::Replica(request) => {
             !matches!(decode_request(request), Ok(Request::Outbox(..) | Request::Export(..)))
         }

@@ -19,6 +19,15 @@ pub trait Store: Send + Sync + 'static {
         self.append(Arc::unwrap_or_clone(append))
     }
 
+    /// Records that all follow-ups of these logs are complete, for each log that still has the given head. Returns the
+    /// number of such logs.
+    ///
+    /// [`Self::last_active`] then reports that head with `followed` at its tail. Other reads may do so too. A record
+    /// that is lost only makes the next owner repeat the follow-ups, so copies and backups may leave it out.
+    fn record_followed(&self, _heads: Vec<(LogId, Head)>) -> StoreFuture<usize> {
+        Box::pin(std::future::ready(Ok(0)))
+    }
+
     // Logs.
 
     /// Returns the newest bucket and its head, or `None` for an empty log.

@@ -66,6 +66,10 @@ pub trait Wrapper: Send + Sync + 'static {
     fn append_shared(&self, append: Arc<Append>) -> StoreFuture<Appended> {
         self.around(CallInfo::in_any_region("append_shared"), || self.inner().append_shared(append))
     }
+    /// Implements [`Store::record_followed`].
+    fn record_followed(&self, heads: Vec<(LogId, Head)>) -> StoreFuture<usize> {
+        self.around(CallInfo::in_any_region("record_followed"), || self.inner().record_followed(heads))
+    }
     /// Implements [`Store::head`].
     fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>> {
         self.around(CallInfo::in_any_region("head"), || self.inner().head(log))

@@ -12,6 +12,7 @@ mod capture;
 mod claims;
 mod coalescer;
 mod export;
+mod followed;
 mod gate;
 mod heads;
 mod indexes;
@@ -140,6 +141,9 @@ impl Store for CassandraStore {
             store.capture_append(&append).await?;
             store.run_append(&append).await
         })
+    }
+    fn record_followed(&self, heads: Vec<(LogId, Head)>) -> StoreFuture<usize> {
+        Box::pin(self.clone().write_followed(heads))
     }
     fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>> {
         Box::pin(self.settle(log, ReadMode::Quorum).map_ok(|head| head.map(|head| (head.bucket, head.head))))

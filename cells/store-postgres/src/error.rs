@@ -79,9 +79,7 @@ impl Failure {
             | Cause::NoWrites
             | Cause::NoPrimary
             | Cause::NotListening
-            | Cause::ConnectionLimit => {
-                StoreError::Unavailable(self.text)
-            }
+            | Cause::ConnectionLimit => StoreError::Unavailable(self.text),
         }
     }
 }

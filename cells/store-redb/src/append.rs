@@ -73,6 +73,19 @@ impl Tables<'_> {
         Ok(Appended::Applied)
     }
 
+    /// Implements [`actors_store::Store::record_followed`].
+    pub fn record_followed(&mut self, heads: &[(LogId, Head)]) -> Result<usize> {
+        let mut recorded = 0;
+        for (log, head) in heads {
+            let log = Key::log(log);
+            if let Some((bucket, _)) = newest_head(&self.head, &log)?.filter(|(_, stored)| stored == head) {
+                put(&mut self.head, &log.u32(bucket), &Head { followed: head.tail, ..head.clone() })?;
+                recorded += 1;
+            }
+        }
+        Ok(recorded)
+    }
+
     /// Writes a new row of a log.
     pub(super) fn put_event(&mut self, log: &Key, event: Event, batch: BatchId) -> Result<()> {
         let key = log.clone().u64(event.seq);

@@ -2,7 +2,8 @@
 
 use crate::engine::Result;
 use crate::indexes::due_time;
-use crate::tables::{BodyKey, Definition, damaged, defs, get, open, open_with_body, parse_key, read_table};
+use crate::pending::{KeyRange, Rows};
+use crate::tables::{BodyKey, Definition, damaged, defs, open, open_with_body, parse_key, read_table};
 use crate::views::due_key;
 use actors_store::keys::{Key, KeyReader};
 use actors_store::message_pages::PageSize;
@@ -11,35 +12,30 @@ use actors_store::{ListPage, LogId, MessageRange, ReactionCount};
 use proto::record::Record;
 use proto::ts::Micros;
 use proto::v1::{MessageRow, ReactionRow, ReplyOfRow, TokenRow};
-use redb::{ReadTransaction, ReadableTable, TableHandle};
+use redb::TableHandle;
 use std::ops::Bound;
 use std::str::FromStr;
 
 /// Returns a page of a channel's main timeline.
-pub fn messages(
-    snapshot: &ReadTransaction,
-    log: &LogId,
-    range: MessageRange,
-    size: PageSize,
-) -> Result<Vec<MessageRow>> {
+pub fn messages(rows: Rows, log: &LogId, range: MessageRange, size: PageSize) -> Result<Vec<MessageRow>> {
     let at = Key::log(log);
-    page(snapshot, defs::message, &at, range, size, |us| BodyKey::Message(us).key(&at))
+    page(rows, defs::message, &at, range, size, |us| BodyKey::Message(us).key(&at))
 }
 
 /// Returns a page of a thread's replies.
 pub fn thread(
-    snapshot: &ReadTransaction,
+    rows: Rows,
     log: &LogId,
     parent_us: Micros,
     range: MessageRange,
     size: PageSize,
 ) -> Result<Vec<MessageRow>> {
     let log = Key::log(log);
-    page(snapshot, defs::thread, &log.clone().u64(parent_us), range, size, |us| BodyKey::Reply(us).key(&log))
+    page(rows, defs::thread, &log.clone().u64(parent_us), range, size, |us| BodyKey::Reply(us).key(&log))
 }
 
 fn page(
-    snapshot: &ReadTransaction,
+    rows: Rows,
     table: Definition,
     at: &Key,
     range: MessageRange,
@@ -49,18 +45,17 @@ fn page(
     if range.from_us > range.to_us {
         return Ok(Vec::new());
     }
-    let rows = read_table(snapshot, table)?;
-    let bodies = read_table(snapshot, defs::body)?;
+    let bodies = read_table(rows.snapshot, defs::body)?;
     let from = at.clone().u64(range.from_us);
     let to = at.clone().u64(range.to_us);
-    let mut found = ReadableTable::range::<&[u8]>(&rows, from.bytes()..=to.bytes())?;
+    let keys = (Bound::Included(from.bytes()), Bound::Included(to.bytes()));
+    let mut found = rows.range(table, keys, range.newest_first)?;
+
     let mut messages = Vec::new();
     while messages.len() < rows_max(range.limit) && !size.is_full() {
-        let next = if range.newest_first { found.next_back() } else { found.next() };
-        let Some(row) = next else { break };
-        let (key, row) = row?;
-        let us = KeyReader::after(at, key.value()).and_then(|mut parts| parts.u64()).unwrap_or_default();
-        let message = open_with_body(&bodies, table.name(), key.value(), || body(us), row.value())?;
+        let Some(row) = found.next().transpose()? else { break };
+        let us = KeyReader::after(at, row.key()).and_then(|mut parts| parts.u64()).unwrap_or_default();
+        let message = open_with_body(&bodies, table.name(), row.key(), || body(us), row.value())?;
         size.add(&message);
         messages.push(message);
     }
@@ -68,31 +63,26 @@ fn page(
 }
 
 /// Returns one message, or one reply located through the `reply_of` table.
-pub fn message(snapshot: &ReadTransaction, log: &LogId, us: Micros) -> Result<Option<MessageRow>> {
+pub fn message(rows: Rows, log: &LogId, us: Micros) -> Result<Option<MessageRow>> {
     let at = Key::log(log);
-    let bodies = read_table(snapshot, defs::body)?;
+    let bodies = read_table(rows.snapshot, defs::body)?;
+    let get_message = |table: Definition, key: &Key, body: BodyKey| {
+        rows.get(table, key, |row| open_with_body(&bodies, table.name(), key.bytes(), || body.key(&at), row))
+    };
+
     let key = at.clone().u64(us);
-    if let Some(row) = read_table(snapshot, defs::message)?.get(key.bytes())? {
-        let body = || BodyKey::Message(us).key(&at);
-        return open_with_body(&bodies, "message", key.bytes(), body, row.value()).map(Some);
+    if let Some(message) = get_message(defs::message, &key, BodyKey::Message(us))? {
+        return Ok(Some(message));
     }
-    let reply_of: Option<ReplyOfRow> = get(&read_table(snapshot, defs::reply_of)?, "reply_of", &key)?;
-    let Some(ReplyOfRow { parent_us }) = reply_of else { return Ok(None) };
+
+    let Some(ReplyOfRow { parent_us }) = get_row(rows, defs::reply_of, &key)? else { return Ok(None) };
     let key = at.clone().u64(parent_us).u64(us);
-    let row = read_table(snapshot, defs::thread)?.get(key.bytes())?;
-    let row =
-        row.ok_or_else(|| damaged("thread", key.bytes(), "it is missing, although reply_of refers to it"))?;
-    let body = || BodyKey::Reply(us).key(&at);
-    open_with_body(&bodies, "thread", key.bytes(), body, row.value()).map(Some)
+    let missing = || damaged("thread", key.bytes(), "it is missing, although reply_of refers to it");
+    get_message(defs::thread, &key, BodyKey::Reply(us))?.ok_or_else(missing).map(Some)
 }
 
 /// Returns the reactions to all messages in a time range.
-pub fn reactions(
-    snapshot: &ReadTransaction,
-    log: &LogId,
-    from_us: Micros,
-    to_us: Micros,
-) -> Result<Vec<ReactionCount>> {
+pub fn reactions(rows: Rows, log: &LogId, from_us: Micros, to_us: Micros) -> Result<Vec<ReactionCount>> {
     let mut counter = ReactionCounter::default();
     if from_us > to_us {
         return Ok(counter.finish());
@@ -100,25 +90,24 @@ pub fn reactions(
     let at = Key::log(log);
     let from = at.clone().u64(from_us);
     let end = at.clone().u64(to_us).end();
-    let rows = read_table(snapshot, defs::reaction)?;
-    for row in ReadableTable::range::<&[u8]>(&rows, from.bytes()..end.as_slice())? {
-        let (key, row) = row?;
-        let ReactionRow { seq } = open("reaction", key.value(), row.value())?;
+    for row in rows.range(defs::reaction, (Bound::Included(from.bytes()), Bound::Excluded(&end)), false)? {
+        let row = row?;
+        let ReactionRow { seq } = open("reaction", row.key(), row.value())?;
         let parse = |parts: &mut KeyReader| Some((parts.u64()?, parts.text()?, parts.user()?));
-        let (us, name, user) = parse_key(defs::reaction, &at, key.value(), parse)?;
+        let (us, name, user) = parse_key(defs::reaction, &at, row.key(), parse)?;
         counter.add(us, &name, user, seq);
     }
     Ok(counter.finish())
 }
 
 /// Returns one row of a view.
-pub fn get_row<R: Record>(snapshot: &ReadTransaction, table: Definition, key: &Key) -> Result<Option<R>> {
-    get(&read_table(snapshot, table)?, table.name(), key)
+pub fn get_row<R: Record>(rows: Rows, table: Definition, key: &Key) -> Result<Option<R>> {
+    rows.get(table, key, |row| open(table.name(), key.bytes(), row))
 }
 
 /// Returns a page of the rows whose key is `at` plus one id, starting after the id `after`.
 pub fn list_rows<K: FromStr, R: Record>(
-    snapshot: &ReadTransaction,
+    rows: Rows,
     table: Definition,
     at: &Key,
     after: Option<&str>,
@@ -127,35 +116,25 @@ pub fn list_rows<K: FromStr, R: Record>(
     let after = after.map(|after| at.clone().id(after));
     let end = at.end();
     let from = after.as_ref().map_or(Bound::Included(at.bytes()), |after| Bound::Excluded(after.bytes()));
-    list(snapshot, table, (from, Bound::Excluded(end.as_slice())), limit, |key, row| {
+    list(rows, table, (from, Bound::Excluded(end.as_slice())), limit, |key, row| {
         Ok((parse_key(table, at, key, |parts| parts.id()?.parse().ok())?, open(table.name(), key, row)?))
     })
 }
 
 /// Returns a page of all tokens, by hash.
-pub fn tokens(
-    snapshot: &ReadTransaction,
-    after: Option<&str>,
-    limit: usize,
-) -> Result<ListPage<String, TokenRow>> {
+pub fn tokens(rows: Rows, after: Option<&str>, limit: usize) -> Result<ListPage<String, TokenRow>> {
     let after = after.map(|hash| Key::default().text(hash));
-    list(snapshot, defs::token, all_after(after.as_ref()), rows_max(limit), |key, row| {
+    list(rows, defs::token, all_after(after.as_ref()), rows_max(limit), |key, row| {
         Ok((parse_key(defs::token, &Key::default(), key, KeyReader::text)?, open("token", key, row)?))
     })
 }
 
 /// Returns the logs that have a timer, each with its earliest due time.
-pub fn all_due(
-    snapshot: &ReadTransaction,
-    after: Option<&LogId>,
-    limit: usize,
-) -> Result<ListPage<LogId, Micros>> {
-    list(snapshot, defs::due, all_after(after.map(due_key).as_ref()), rows_max(limit), |key, row| {
+pub fn all_due(rows: Rows, after: Option<&LogId>, limit: usize) -> Result<ListPage<LogId, Micros>> {
+    list(rows, defs::due, all_after(after.map(due_key).as_ref()), rows_max(limit), |key, row| {
         Ok((parse_key(defs::due, &Key::default(), key, KeyReader::log)?, due_time(key, row)))
     })
 }
-
-type KeyRange<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
 
 fn all_after(key: Option<&Key>) -> KeyRange<'_> {
     (key.map_or(Bound::Unbounded, |key| Bound::Excluded(key.bytes())), Bound::Unbounded)
@@ -163,18 +142,17 @@ fn all_after(key: Option<&Key>) -> KeyRange<'_> {
 
 /// Returns the first rows of a range. `decode` gets the key and the value of each.
 fn list<K, V>(
-    snapshot: &ReadTransaction,
+    rows: Rows,
     table: Definition,
     range: KeyRange,
     limit: usize,
     decode: impl Fn(&[u8], &[u8]) -> Result<(K, V)>,
 ) -> Result<ListPage<K, V>> {
-    let table = read_table(snapshot, table)?;
+    let mut found = rows.range(table, range, false)?;
     let mut rows = Vec::new();
-    let mut found = ReadableTable::range::<&[u8]>(&table, range)?;
     for row in found.by_ref().take(limit) {
-        let (key, row) = row?;
-        rows.push(decode(key.value(), row.value())?);
+        let row = row?;
+        rows.push(decode(row.key(), row.value())?);
     }
     Ok(ListPage { more: found.next().transpose()?.is_some(), rows })
 }

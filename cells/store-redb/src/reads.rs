@@ -67,7 +67,7 @@ pub fn log(snapshot: &ReadTransaction, log: &LogId, after: u64, limit: usize) ->
 }
 
 /// Like [`log`], for a log that may have deferred appends. `pending` is the result of
-/// [`Pending::after`](crate::pending::Pending::after).
+/// [`PendingLog::after`](crate::pending::PendingLog::after).
 pub fn log_with_pending(
     snapshot: &ReadTransaction,
     id: &LogId,

@@ -3,8 +3,9 @@
 use crate::append::newest_head;
 use crate::engine::Result;
 use crate::pages::{get_row, list_rows};
+use crate::pending::{PendingLog, Rows};
 use crate::reads;
-use crate::reads::{directory, keys, log};
+use crate::reads::{directory, keys, log_with_pending};
 use crate::tables::{defs, get, read_table};
 use actors_store::keys::Key;
 use actors_store::{
@@ -17,7 +18,7 @@ use redb::ReadTransaction;
 
 /// Reads everything that an owner needs to activate a log.
 pub fn activation_snapshot(snapshot: &ReadTransaction, id: &LogId) -> Result<ActivationSnapshot> {
-    let state = activation_state(snapshot, id)?;
+    let state = activation_state(snapshot, id, None)?;
     let newest = state.head.as_ref().map_or(0, |(bucket, _)| *bucket);
     let older_keys = newest.checked_sub(1).map(|older| keys(snapshot, id, older)).transpose()?;
     Ok(ActivationSnapshot {
@@ -28,32 +29,46 @@ pub fn activation_snapshot(snapshot: &ReadTransaction, id: &LogId) -> Result<Act
     })
 }
 
-/// Reads the same without the keys and the directory.
-pub fn activation_state(snapshot: &ReadTransaction, id: &LogId) -> Result<ActivationSnapshot> {
-    let head = reads::head(snapshot, id)?;
+/// Reads the same without the keys and the directory. `pending` has the log's appends that the snapshot may lack.
+pub fn activation_state(
+    snapshot: &ReadTransaction,
+    id: &LogId,
+    pending: Option<PendingLog>,
+) -> Result<ActivationSnapshot> {
+    let head = match &pending {
+        Some(pending) => Some(pending.head()),
+        None => reads::head(snapshot, id)?,
+    };
     let followed = head.as_ref().map_or(0, |(_, head)| head.followed);
-    let unfollowed = log(snapshot, id, followed, READ_ROWS_MAX)?;
-    Ok(ActivationSnapshot::without_keys(head, unfollowed, aggregate_rows(snapshot, id)?))
+    let appends = pending.as_ref().map(|pending| pending.after(followed));
+    let unfollowed = log_with_pending(snapshot, id, (followed, READ_ROWS_MAX), appends)?;
+
+    let writes = pending.map(PendingLog::into_views).transpose()?.unwrap_or_default();
+    Ok(ActivationSnapshot::without_keys(
+        head,
+        unfollowed,
+        aggregate_rows(Rows::new(snapshot, id, &writes), id)?,
+    ))
 }
 
-fn aggregate_rows(snapshot: &ReadTransaction, id: &LogId) -> Result<AggregateRows> {
+fn aggregate_rows(rows: Rows, id: &LogId) -> Result<AggregateRows> {
     let here = Key::workspace(&id.workspace);
     let max = READ_ROWS_MAX;
     Ok(match &id.channel {
         ChannelId::Conversation(channel) => AggregateRows::Conversation {
-            row: get_row(snapshot, defs::conversation, &here.id(channel.as_str()))?,
-            members: list_rows(snapshot, defs::member, &Key::log(id), None, max)?,
+            row: get_row(rows, defs::conversation, &here.id(channel.as_str()))?,
+            members: list_rows(rows, defs::member, &Key::log(id), None, max)?,
         },
         ChannelId::Workspace(_) => AggregateRows::Workspace {
-            row: get_row(snapshot, defs::workspace, &here)?.map(|row| (id.workspace.clone(), row)),
-            users: list_rows(snapshot, defs::user, &here, None, max)?,
-            conversations: list_rows(snapshot, defs::conversation, &here, None, max)?,
+            row: get_row(rows, defs::workspace, &here)?.map(|row| (id.workspace.clone(), row)),
+            users: list_rows(rows, defs::user, &here, None, max)?,
+            conversations: list_rows(rows, defs::conversation, &here, None, max)?,
         },
         ChannelId::User(user) => {
             let at = here.id(user.as_str());
             AggregateRows::User {
-                joined: list_rows(snapshot, defs::joined, &at, None, max)?,
-                marks: list_rows(snapshot, defs::mark, &at, None, usize::MAX)?.rows,
+                joined: list_rows(rows, defs::joined, &at, None, max)?,
+                marks: list_rows(rows, defs::mark, &at, None, usize::MAX)?.rows,
             }
         }
     })
@@ -90,7 +105,7 @@ pub fn login_snapshots(
         };
         let at = Key::workspace(&workspace).id(user.as_str());
         let joined: ListPage<ConversationId, JoinedRow> =
-            list_rows(snapshot, defs::joined, &at, None, READ_ROWS_MAX)?;
+            list_rows(snapshot.into(), defs::joined, &at, None, READ_ROWS_MAX)?;
         let mut stays = ListPage { rows: Vec::with_capacity(joined.rows.len()), more: joined.more };
         for (channel, _) in joined.rows.into_iter().filter(|(_, row)| !row.left) {
             let log = LogId::of_conversation(&workspace, &channel);

@@ -1,7 +1,7 @@
 //! The store contract on the embedded engine.
 
 use crate::engine::Result;
-use crate::pending::{Needs, Pending};
+use crate::pending::{Needs, Pending, PendingLog, Rows};
 use crate::retention::RetentionStep;
 use crate::tables::{Definition, defs, get, read_table};
 use crate::writer::{WriteOp, WriteOutcome};
@@ -30,7 +30,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 impl RedbStore {
-    /// Reads one log's rows, heads or messages.
+    /// Reads any rows of one log, after applying its deferred appends.
     pub(crate) fn read_log<T: Send + 'static>(
         &self,
         operation: &'static str,
@@ -40,6 +40,23 @@ impl RedbStore {
         let needs = Needs::Logs(vec![log.clone()]);
         let log = log.clone();
         self.read_with(operation, needs, move |snapshot| work(snapshot, &log))
+    }
+
+    /// Reads the rows of one log's views, without applying its deferred appends unless they are many.
+    fn read_views<T: Send + 'static>(
+        &self,
+        operation: &'static str,
+        log: &LogId,
+        work: impl Fn(Rows, &LogId) -> Result<T> + Send + 'static,
+    ) -> StoreFuture<T> {
+        let log = log.clone();
+        self.run_small_read(operation, move |reader| {
+            let copy = |pending: &PendingLog| pending.has_few_rows().then(|| pending.clone());
+            reader.read_merged(&log, copy, |snapshot, pending| {
+                let writes = pending.map(PendingLog::into_views).transpose()?.unwrap_or_default();
+                work(Rows::new(snapshot, &log, &writes), &log)
+            })
+        })
     }
 
     /// Reads anything.
@@ -75,7 +92,9 @@ impl RedbStore {
     ) -> StoreFuture<ListPage<K, R>> {
         let after = after.map(|id| id.to_string());
         let limit = rows_max(limit);
-        self.read(operation, move |snapshot| pages::list_rows(snapshot, table, &at, after.as_deref(), limit))
+        self.read(operation, move |snapshot| {
+            pages::list_rows(snapshot.into(), table, &at, after.as_deref(), limit)
+        })
     }
 
     /// Reads the newest bucket and the head of each log.
@@ -131,6 +150,14 @@ impl Store for RedbStore {
         })
         .boxed()
     }
+    fn record_followed(&self, heads: Vec<(LogId, Head)>) -> StoreFuture<usize> {
+        let done = self.submit("record_followed", WriteOp::RecordFollowed(heads));
+        done.map(|done| match done? {
+            WriteOutcome::Followed(recorded) => Ok(recorded),
+            other => unreachable!("unexpected result for a record of follow-ups: {other:?}"),
+        })
+        .boxed()
+    }
     fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>> {
         self.read_heads("head", vec![log.clone()]).map_ok(|mut heads| heads.pop().flatten()).boxed()
     }
@@ -144,14 +171,22 @@ impl Store for RedbStore {
         self.read_log("waking", log, snapshots::activation_snapshot)
     }
     fn activation_state(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
-        self.read_log("waking", log, snapshots::activation_state)
+        let log = log.clone();
+        self.run_small_read("waking", move |reader| {
+            let copy = |pending: &PendingLog| {
+                (pending.has_few_rows() && !pending.redacts()).then(|| pending.clone())
+            };
+            reader.read_merged(&log, copy, |snapshot, pending| {
+                snapshots::activation_state(snapshot, &log, pending)
+            })
+        })
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
         let log = log.clone();
         self.run_small_read("log", move |reader| {
             let page =
                 |snapshot: &_, pending| reads::log_with_pending(snapshot, &log, (after, limit), pending);
-            reader.read_with_pending(|pending| pending.after(&log, after), page)
+            reader.read_merged(&log, |pending| (!pending.redacts()).then(|| pending.after(after)), page)
         })
     }
     fn keys(&self, log: &LogId, bucket: u32) -> StoreFuture<Vec<KeyRecord>> {
@@ -161,14 +196,13 @@ impl Store for RedbStore {
         self.read_log("directory", log, move |snapshot, log| reads::directory(snapshot, log, limit))
     }
     fn messages(&self, log: &LogId, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        self.read_log("messages", log, move |snapshot, log| {
-            pages::messages(snapshot, log, range, PageSize::UNBOUNDED)
+        self.read_views("messages", log, move |rows, log| {
+            pages::messages(rows, log, range, PageSize::UNBOUNDED)
         })
     }
     fn thread(&self, log: &LogId, parent_us: Micros, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        let log = log.clone();
-        self.read("thread", move |snapshot| {
-            pages::thread(snapshot, &log, parent_us, range, PageSize::UNBOUNDED)
+        self.read_views("thread", log, move |rows, log| {
+            pages::thread(rows, log, parent_us, range, PageSize::UNBOUNDED)
         })
     }
     fn message_page(
@@ -180,27 +214,25 @@ impl Store for RedbStore {
         let size = PageSize::BOUNDED;
         if parent_us == 0 {
             return self
-                .read_log("messages", log, move |snapshot, log| pages::messages(snapshot, log, range, size));
+                .read_views("messages", log, move |rows, log| pages::messages(rows, log, range, size));
         }
-        let log = log.clone();
-        self.read("thread", move |snapshot| pages::thread(snapshot, &log, parent_us, range, size))
+        self.read_views("thread", log, move |rows, log| pages::thread(rows, log, parent_us, range, size))
     }
     fn message(&self, log: &LogId, us: Micros) -> StoreFuture<Option<MessageRow>> {
-        self.read_log("message", log, move |snapshot, log| pages::message(snapshot, log, us))
+        self.read_views("message", log, move |rows, log| pages::message(rows, log, us))
     }
     fn reactions(&self, log: &LogId, from_us: Micros, to_us: Micros) -> StoreFuture<Vec<ReactionCount>> {
-        let log = log.clone();
-        self.read("reactions", move |snapshot| pages::reactions(snapshot, &log, from_us, to_us))
+        self.read_views("reactions", log, move |rows, log| pages::reactions(rows, log, from_us, to_us))
     }
     fn reaction(&self, log: &LogId, us: Micros, name: &str, user: &UserId) -> StoreFuture<bool> {
         let key = views::reaction_key(&Key::log(log), us, name, user);
-        self.read("reaction", move |snapshot| {
-            Ok(pages::get_row::<ReactionRow>(snapshot, defs::reaction, &key)?.is_some())
+        self.read_views("reaction", log, move |rows, _| {
+            Ok(pages::get_row::<ReactionRow>(rows, defs::reaction, &key)?.is_some())
         })
     }
     fn member(&self, log: &LogId, user: &UserId) -> StoreFuture<Option<MemberRow>> {
         let key = Key::log(log).id(user.as_str());
-        self.read("member", move |snapshot| pages::get_row(snapshot, defs::member, &key))
+        self.read("member", move |snapshot| pages::get_row(snapshot.into(), defs::member, &key))
     }
     fn memberships(
         &self,
@@ -235,13 +267,13 @@ impl Store for RedbStore {
     }
     fn marks(&self, workspace: &WorkspaceId, user: &UserId) -> StoreFuture<Vec<(ConversationId, MarkRow)>> {
         let at = Key::workspace(workspace).id(user.as_str());
-        self.read_log("marks", &LogId::of_user(workspace, user), move |snapshot, _| {
-            Ok(pages::list_rows(snapshot, defs::mark, &at, None, usize::MAX)?.rows)
+        self.read_views("marks", &LogId::of_user(workspace, user), move |rows, _| {
+            Ok(pages::list_rows(rows, defs::mark, &at, None, usize::MAX)?.rows)
         })
     }
     fn user(&self, workspace: &WorkspaceId, user: &UserId) -> StoreFuture<Option<UserRow>> {
         let key = Key::workspace(workspace).id(user.as_str());
-        self.read("user", move |snapshot| pages::get_row(snapshot, defs::user, &key))
+        self.read("user", move |snapshot| pages::get_row(snapshot.into(), defs::user, &key))
     }
     fn conversation(
         &self,
@@ -249,7 +281,7 @@ impl Store for RedbStore {
         channel: &ConversationId,
     ) -> StoreFuture<Option<ConversationRow>> {
         let key = Key::workspace(workspace).id(channel.as_str());
-        self.read("conversation", move |snapshot| pages::get_row(snapshot, defs::conversation, &key))
+        self.read("conversation", move |snapshot| pages::get_row(snapshot.into(), defs::conversation, &key))
     }
     fn member_and_conversation(
         &self,
@@ -260,8 +292,8 @@ impl Store for RedbStore {
         let member = Key::log(&LogId::of_conversation(workspace, channel)).id(user.as_str());
         let conversation = Key::workspace(workspace).id(channel.as_str());
         self.read("member_and_conversation", move |snapshot| {
-            let member = pages::get_row(snapshot, defs::member, &member)?;
-            Ok((member, pages::get_row(snapshot, defs::conversation, &conversation)?))
+            let member = pages::get_row(snapshot.into(), defs::member, &member)?;
+            Ok((member, pages::get_row(snapshot.into(), defs::conversation, &conversation)?))
         })
     }
     fn users(
@@ -282,12 +314,12 @@ impl Store for RedbStore {
     }
     fn workspaces(&self) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
         self.read("workspaces", |snapshot| {
-            Ok(pages::list_rows(snapshot, defs::workspace, &Key::default(), None, usize::MAX)?.rows)
+            Ok(pages::list_rows(snapshot.into(), defs::workspace, &Key::default(), None, usize::MAX)?.rows)
         })
     }
     fn workspace(&self, id: &WorkspaceId) -> StoreFuture<Option<WorkspaceRow>> {
         let key = Key::workspace(id);
-        self.read("workspace", move |snapshot| pages::get_row(snapshot, defs::workspace, &key))
+        self.read("workspace", move |snapshot| pages::get_row(snapshot.into(), defs::workspace, &key))
     }
     fn workspaces_named(&self, name: &str) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
         let name = name.to_owned();
@@ -313,10 +345,10 @@ impl Store for RedbStore {
     }
     fn token(&self, hash: &str) -> StoreFuture<Option<TokenRow>> {
         let key = Key::default().text(hash);
-        self.read("token", move |snapshot| pages::get_row(snapshot, defs::token, &key))
+        self.read("token", move |snapshot| pages::get_row(snapshot.into(), defs::token, &key))
     }
     fn tokens(&self, after: Option<String>, limit: usize) -> StoreFuture<ListPage<String, TokenRow>> {
-        self.read("tokens", move |snapshot| pages::tokens(snapshot, after.as_deref(), limit))
+        self.read("tokens", move |snapshot| pages::tokens(snapshot.into(), after.as_deref(), limit))
     }
     fn login_snapshots(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
         self.run_read("arrivals", move |engine| {
@@ -327,9 +359,7 @@ impl Store for RedbStore {
     }
     fn item(&self, log: &LogId, kind: ItemKind, id: &str) -> StoreFuture<Option<ItemRow>> {
         let key = views::item_key(&Key::log(log), kind, id);
-        self.read_with("item", Needs::for_items(log, kind), move |snapshot| {
-            pages::get_row(snapshot, defs::item, &key)
-        })
+        self.read_views("item", log, move |rows, _| pages::get_row(rows, defs::item, &key))
     }
     fn items(
         &self,
@@ -339,16 +369,18 @@ impl Store for RedbStore {
         limit: usize,
     ) -> StoreFuture<ListPage<String, ItemRow>> {
         let at = views::items_key(&Key::log(log), kind);
-        self.read_with("items", Needs::for_items(log, kind), move |snapshot| {
-            pages::list_rows(snapshot, defs::item, &at, after.as_deref(), rows_max(limit))
+        self.read_views("items", log, move |rows, _| {
+            pages::list_rows(rows, defs::item, &at, after.as_deref(), rows_max(limit))
         })
     }
     fn due(&self, log: &LogId) -> StoreFuture<DueRow> {
         let key = views::due_key(log);
-        self.read("due", move |snapshot| Ok(pages::get_row(snapshot, defs::due, &key)?.unwrap_or_default()))
+        self.read("due", move |snapshot| {
+            Ok(pages::get_row(snapshot.into(), defs::due, &key)?.unwrap_or_default())
+        })
     }
     fn all_due(&self, after: Option<LogId>, limit: usize) -> StoreFuture<ListPage<LogId, Micros>> {
-        self.read("all_due", move |snapshot| pages::all_due(snapshot, after.as_ref(), limit))
+        self.read("all_due", move |snapshot| pages::all_due(snapshot.into(), after.as_ref(), limit))
     }
     fn due_in(
         &self,

@@ -174,7 +174,8 @@ pub fn remove_with_body(rows: &mut WriteTable, bodies: &mut WriteTable, key: &Ke
     Ok(())
 }
 
-fn has_external_body(bytes: &[u8]) -> bool {
+/// Returns whether a row's content is in the "body" table.
+pub fn has_external_body(bytes: &[u8]) -> bool {
     bytes.first() == Some(&EXTERNAL_BODY_MARKER)
 }
 

@@ -19,7 +19,7 @@ use cluster::ownership::claims::{Claim, ClaimOutcome, MembershipChange};
 use futures::FutureExt;
 use prost::Message;
 use proto::ts::Micros;
-use proto::v1::LayoutRow;
+use proto::v1::{Head, LayoutRow};
 use redb::ReadTransaction;
 use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
@@ -40,6 +40,8 @@ const RETAIN_WEIGHT: usize = 512;
 pub enum WriteOp {
     /// See [`actors_store::Store::append`].
     Append(Arc<Append>),
+    /// See [`actors_store::Store::record_followed`].
+    RecordFollowed(Vec<(LogId, Head)>),
     /// See [`cluster::ownership::claims::Claims::claim`].
     Claim(Vec<Claim>),
     /// See [`cluster::ownership::claims::Claims::enrol`].
@@ -63,6 +65,8 @@ pub enum WriteOp {
 pub enum WriteOutcome {
     /// The outcome of an append.
     Appended(Appended),
+    /// The number of logs whose follow-ups were recorded.
+    Followed(usize),
     /// The outcome of each claim.
     Claimed(Vec<ClaimOutcome>),
     /// The cluster's members.
@@ -109,6 +113,7 @@ impl WriteOp {
     fn rows(&self) -> usize {
         match self {
             Self::Append(append) => append.events.len(),
+            Self::RecordFollowed(heads) => heads.len(),
             Self::Claim(claims) => claims.len(),
             Self::Enrol(_) | Self::ConfigureMembers(_) | Self::ReplaceLayout(_) => 1,
             Self::RetainLog(..) | Self::RetainViews(..) | Self::Replica(_) => RETAIN_WEIGHT,
@@ -126,12 +131,16 @@ impl WriteOp {
         }
     }
 
-    fn logs(&self) -> &[LogId] {
+    /// Returns the logs whose deferred appends must be applied first.
+    fn needed_logs(&self, engine: &Engine) -> Vec<LogId> {
         match self {
-            Self::Append(append) => std::slice::from_ref(&append.log),
-            Self::RetainLog(log, ..) | Self::RetainViews(log, _) => std::slice::from_ref(log),
-            Self::Replica(write) => write.logs(),
-            _ => &[],
+            Self::Append(append) => {
+                [append.log.clone()].into_iter().chain(engine.log_with_later_minute(append)).collect()
+            }
+            Self::RecordFollowed(heads) => heads.iter().map(|(log, _)| log.clone()).collect(),
+            Self::RetainLog(log, ..) | Self::RetainViews(log, _) => vec![log.clone()],
+            Self::Replica(write) => write.logs().to_vec(),
+            _ => Vec::new(),
         }
     }
 
@@ -148,6 +157,7 @@ impl WriteOp {
     fn fits(&self, room: Room) -> bool {
         match self {
             Self::Append(append) => room == Room::All || (room == Room::Essential && is_essential(append)),
+            Self::RecordFollowed(_) => room == Room::All,
             Self::Replica(write) => room == Room::All || write.bytes() == 0,
             _ => true,
         }
@@ -160,6 +170,10 @@ impl WriteOp {
                 let outcome = tables.append(append)?;
                 let applied = outcome == Appended::Applied;
                 (WriteOutcome::Appended(outcome), applied)
+            }
+            Self::RecordFollowed(heads) => {
+                let recorded = tables.record_followed(heads)?;
+                (WriteOutcome::Followed(recorded), recorded > 0)
             }
             Self::Claim(claims) => {
                 let outcomes = tables.claim(claims)?;
@@ -478,7 +492,7 @@ fn transact(
         }
         Ok((done, wrote))
     };
-    let needs = || Needs::Logs(works.iter().flat_map(WriteOp::logs).cloned().collect());
+    let needs = || Needs::Logs(works.iter().flat_map(|work| work.needed_logs(engine)).collect());
     let in_file = || engine.transact(&needs(), apply, |snapshot, done| was_applied(works, done, snapshot));
     let done = log_appends(engine, works).unwrap_or_else(in_file)?;
     let applied =

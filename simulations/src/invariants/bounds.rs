@@ -48,7 +48,7 @@ impl Work {
     /// Returns the totals so far. `clustered_nodes` is the number of nodes in multi-node clusters.
     pub fn so_far(world: &World, clustered_nodes: usize) -> Self {
         let gauges = world.metrics();
-        let writes = ["append", "claim", "retain_log", "retain_views"];
+        let writes = ["append", "claim", "record_followed", "retain_log", "retain_views"];
         let writes: u64 = writes.iter().map(|name| gauges.labelled("store_qps", name)).sum();
         Self {
             visits: world.counted("visits"),

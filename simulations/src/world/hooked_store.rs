@@ -67,8 +67,8 @@ impl ReadCounter {
 
 impl StoreHook for ReadCounter {
     fn read(&self, name: &'static str) {
-        // The retention methods are writes, not reads.
-        if !name.starts_with("retain") {
+        // These methods are writes, not reads.
+        if !name.starts_with("retain") && name != "record_followed" {
             *self.counts().entry(name).or_default() += 1;
         }
     }

@@ -15,7 +15,7 @@ use proto::v1::{
     ConversationRow, Due, DueRow, ItemKind, JoinedRow, MarkRow, MemberRow, MessageRow, Pin, SlotRow,
     TokenRow, UserRow,
 };
-use simulations::world::disk::SimDisk;
+use simulations::world::disk::{POWER_LOSS_MODES, SimDisk};
 
 const SEEDS: u64 = 24;
 const STEPS: usize = 120;
@@ -166,7 +166,11 @@ impl RandomWrites {
 
     async fn compare(&self, memory: &MemoryStore, engine: &impl Engine) {
         for (log, times) in self.logs.iter().zip(&self.times) {
-            self.compare_log(memory, engine, log, times).await;
+            self.compare_views(memory, engine, log, times).await;
+            assert_agree!(engine, memory, activation_snapshot(&log.id));
+            let limit = 1 + self.pick(50);
+            assert_agree!(engine, memory, directory(&log.id, limit));
+            assert_agree!(engine, memory, keys(&log.id, log.bucket));
         }
         for name in ["T1", "T2"] {
             let here = workspace(name);
@@ -191,7 +195,8 @@ impl RandomWrites {
         assert_agree!(engine, memory, read(0));
     }
 
-    async fn compare_log(
+    /// Compares the reads of one log for which the embedded engine applies no deferred append.
+    async fn compare_views(
         &self,
         memory: &MemoryStore,
         engine: &impl Engine,
@@ -199,7 +204,6 @@ impl RandomWrites {
         times: &[(u64, u32)],
     ) {
         let id = &log.id;
-        assert_agree!(engine, memory, activation_snapshot(id));
         assert_agree!(engine, memory, activation_state(id));
         let after = self.entropy.below(log.tail + 1);
         let limit = 1 + self.pick(50);
@@ -207,8 +211,7 @@ impl RandomWrites {
         assert_agree!(engine, memory, due(id));
         assert_agree!(engine, memory, log(id, after, limit));
         assert_agree!(engine, memory, log(id, 0, 1000));
-        assert_agree!(engine, memory, directory(id, limit));
-        assert_agree!(engine, memory, keys(id, log.bucket));
+        assert_agree!(engine, memory, marks(&id.workspace, &user("U1")));
         assert_agree!(engine, memory, members(id, None, 2));
         if let Some(channel) = id.channel.conversation() {
             assert_agree!(engine, memory, member_and_conversation(&id.workspace, channel, &user("U1")));
@@ -222,10 +225,12 @@ impl RandomWrites {
         }
         for (us, _) in times {
             assert_agree!(engine, memory, message(id, *us));
+            assert_agree!(engine, memory, reaction(id, *us, "tada", &user("U1")));
         }
         for after in [None, Some("2")] {
             assert_agree!(engine, memory, items(id, ItemKind::Pin, after.map(str::to_owned), 2));
         }
+        assert_agree!(engine, memory, item(id, ItemKind::Pin, "2"));
         assert_agree!(engine, memory, reactions(id, 0, u64::MAX));
     }
 }
@@ -267,4 +272,33 @@ fn embedded_and_memory_engines_agree_on_random_histories() {
         tails += history.logs.iter().map(|log| log.tail).sum::<u64>();
     }
     assert!(tails > SEEDS * STEPS as u64, "{tails} events are too few to mean anything");
+}
+
+/// Compares before the store is reopened, so that reads meet deferred appends. The logs' clocks drift apart in one slot.
+#[test]
+fn reads_that_merge_deferred_appends_agree_with_the_memory_engine() {
+    for seed in 0..SEEDS {
+        let machine = InlineRuntime::new();
+        let rng = Entropy::from_u64(seed);
+        let mut disks = (SimDisk::new(), SimDisk::new());
+        let memory = MemoryStore::new();
+        let mut history = RandomWrites::new(seed);
+        for mode in POWER_LOSS_MODES {
+            let host = machine.host_with_seed(rng.next_u64());
+            let redb = RedbStore::open_with_wal(host, disks.clone(), config()).expect("the store opens");
+            machine.run(history.compare(&memory, &redb));
+            for _ in 0..COMPARED_EVERY {
+                machine.run(history.step(&memory, &redb));
+                let n = history.pick(history.logs.len());
+                machine.run(history.compare_views(&memory, &redb, &history.logs[n], &history.times[n]));
+                if rng.chance(1, 6) {
+                    history.logs[n].last_us += 60_000_000;
+                }
+            }
+            if rng.chance(1, 2) {
+                machine.run(history.compare(&memory, &redb));
+            }
+            disks = (disks.0.cut(mode, &rng), disks.1.cut(mode, &rng));
+        }
+    }
 }

@@ -121,6 +121,32 @@ async fn last_active(store: &impl Engine, slots: impl IntoIterator<Item = Slot>)
     found
 }
 
+pub async fn finished_follow_ups_are_recorded_only_for_the_same_head(store: impl Engine) {
+    let mut logs = ["C1", "C2", "C3"].map(LogBuilder::new);
+    let mut heads = Vec::new();
+    for log in &mut logs {
+        log.post(&store, &["one"]).await;
+        log.post(&store, &["two"]).await;
+        heads.push((log.id.clone(), store.head(&log.id).await.expect("a head").expect("an event").1));
+    }
+    let slots = Slot::all().collect();
+    let positions = async || {
+        let page = store.last_active(&slots, None, 9).await.expect("channels");
+        Vec::from_iter(page.rows.into_iter().map(|(_, head)| (head.followed, head.tail)))
+    };
+
+    // The second log moves on. The third has another event at the same seq, as after a restore.
+    logs[1].post(&store, &["three"]).await;
+    heads[2].1.last_us -= 1;
+    heads.push((log_id("T1", "C4"), heads[0].1.clone()));
+    assert_eq!(store.record_followed(heads).await, Ok(1));
+    assert_eq!(positions().await, [(2, 2), (0, 3), (0, 2)]);
+
+    logs[0].post(&store, &["three"]).await;
+    assert_eq!(positions().await[0], (0, 3), "the record does not cover a later event");
+    assert_eq!(logs[0].logged(&store, 9).await, ["one", "two", "three"]);
+}
+
 pub async fn the_last_active_channels_of_every_slot_are_found(store: impl Engine) {
     assert_eq!(store.last_active(&Slot::all().collect(), None, 9).await, Ok(ListPage::default()));
     let minute_us = 60_000_000;

@@ -1,6 +1,6 @@
 //! The embedded engine's write-ahead log: its cost in syncs and writes, recovery, and a log that is damaged or missing.
 
-use super::builders::LogBuilder;
+use super::builders::{LogBuilder, at, message, user};
 use super::differential::assert_agree;
 use super::{TempFolder, config};
 use crate::inline::InlineRuntime;
@@ -9,7 +9,7 @@ use cells_store_redb::dump::OfflineStore;
 use cells_store_redb::{OpenError, RedbStore, StorageConfig};
 use cluster::host::Entropy;
 use cluster::ownership::slots::Slot;
-use proto::v1::{ItemKind, ItemRow, MarkRow, Thread};
+use proto::v1::{ItemKind, ItemRow, MarkRow, MessageRow, Thread};
 use simulations::world::disk::{POWER_LOSS_MODES, SimDisk};
 
 fn open(machine: &InlineRuntime, disks: &(SimDisk, SimDisk)) -> Result<RedbStore, OpenError> {
@@ -41,6 +41,42 @@ fn an_append_costs_one_sync_and_no_write_to_the_database() {
     let syncs = disks.1.syncs();
     post(&machine, &store, &mut log, 100);
     assert_eq!((disks.0.position(), disks.1.position(), disks.1.syncs()), (database, wal + 200, syncs + 100));
+}
+
+/// Each of these would otherwise be applied at once, and every 128 of those cause a write to the database.
+#[test]
+fn replies_reactions_drafts_new_minutes_and_their_reads_write_nothing_to_the_database() {
+    let machine = InlineRuntime::new();
+    let disks = (SimDisk::recording(), SimDisk::recording());
+    let store = open(&machine, &disks).unwrap();
+    let mut logs: Vec<LogBuilder> = (0..20)
+        .flat_map(|n| [LogBuilder::new(&format!("C{n}")), LogBuilder::new(&format!("user:U{n}"))])
+        .collect();
+    logs.iter_mut().for_each(|log| post(&machine, &store, log, 1));
+    let database = disks.0.position();
+
+    for round in 1..=20 {
+        for log in &mut logs {
+            log.last_us += 60_000_000;
+            let parent = MessageRow { reply_count: round, ..message(at(1), "parent") };
+            let reply = MessageRow { thread_us: at(1), ..message(log.next_us(), "reply") };
+            let reaction =
+                ViewWrite::Reaction { bucket: 0, us: at(1), name: "+1".into(), user: user("U1"), seq: 1 };
+            let draft =
+                ViewWrite::Item { id: "C1/0".into(), row: item_row(What::Preference(Default::default())) };
+            let views = match log.id.channel {
+                ChannelId::User(_) => vec![draft, ViewWrite::Redact { rows: vec![(0, log.tail)] }],
+                _ => vec![ViewWrite::Reply(reply), ViewWrite::Message(parent), reaction],
+            };
+            machine.run(log.view(&store, views));
+
+            let replies = machine.run(store.thread(&log.id, at(1), everything(100))).unwrap().len();
+            let drafts = machine.run(store.items(&log.id, ItemKind::Preference, None, 9)).unwrap().rows.len();
+            assert!([(round as usize, 0), (0, 1)].contains(&(replies, drafts)), "{replies} and {drafts}");
+        }
+    }
+    machine.run(machine.host().sleep(Duration::from_millis(500)));
+    assert_eq!(disks.0.position(), database);
 }
 
 #[test]

@@ -52,6 +52,17 @@ impl Logs {
         Appended::Applied
     }
 
+    pub fn record_followed(&mut self, heads: Vec<(LogId, Head)>) -> usize {
+        let mut recorded = 0;
+        for (log, head) in heads {
+            if let Some((bucket, _)) = self.head(&log).filter(|(_, stored)| *stored == head) {
+                self.heads.insert((log, bucket), Head { followed: head.tail, ..head });
+                recorded += 1;
+            }
+        }
+        recorded
+    }
+
     fn redact(&mut self, append: &Append) {
         for (seq, current) in erasure::of_views(&append.views) {
             if let Some(event) = self.rows.get_mut(&(append.log.clone(), seq)) {

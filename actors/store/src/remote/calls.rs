@@ -14,6 +14,9 @@ impl Store for RemoteStore {
         let answer = self.put(Call::Append(append.into()));
         if cluster::planted!(UnsentIsApplied) { injected_bugs::unsent_is_applied(answer) } else { answer }
     }
+    fn record_followed(&self, heads: Vec<(LogId, Head)>) -> StoreFuture<usize> {
+        self.put(Call::RecordFollowed(ListPage { rows: heads, more: false }.into_wire()))
+    }
     fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>> {
         self.get(Call::Head(v1::StoreGetHead { log: Some(log.into()) }), None)
     }
@@ -128,6 +131,19 @@ impl Store for RemoteStore {
         let request =
             v1::StoreGetConversation { workspace: workspace.to_string(), channel: channel.to_string() };
         self.get(Call::Conversation(request), None)
+    }
+    fn member_and_conversation(
+        &self,
+        workspace: &WorkspaceId,
+        channel: &ConversationId,
+        user: &UserId,
+    ) -> StoreFuture<MemberAndConversation> {
+        let request = v1::StoreGetMemberAndConversation {
+            workspace: workspace.to_string(),
+            channel: channel.to_string(),
+            user: user.to_string(),
+        };
+        self.look_up(Lookup::MemberAndConversation(request), 0)
     }
     fn users(
         &self,

@@ -116,6 +116,11 @@ pub(super) fn serve_lookup(
             let from = BTreeMap::<Slot, u64>::from_wire(of.starts)?;
             respond(store.changed_logs(&from, Wire::from_wire(of.after)?, limit))
         }
+        Lookup::MemberAndConversation(of) if limit == 0 => respond(store.member_and_conversation(
+            &WorkspaceId::parse(&of.workspace)?,
+            &ConversationId::parse(&of.channel)?,
+            &UserId::parse(&of.user)?,
+        )),
         _ => return Err(MalformedMessage::Missing("lookup")),
     })
 }

@@ -70,8 +70,7 @@ fn these_tests_call_every_read_of_the_trait() {
     let lines = include_str!("../store.rs").lines();
     let declared = lines.filter_map(|line| line.strip_prefix("    fn ")?.split('(').next());
     let others: Vec<_> = declared.filter(|name| !called.contains(name)).collect();
-    let expected =
-        "append append_shared retain_log retain_views replica unfiltered is_disk_full waking arrivals";
+    let expected = "append append_shared record_followed retain_log retain_views replica unfiltered is_disk_full waking arrivals";
     assert_eq!(others.join(" "), expected, "add a new read to `read_all`");
 }
 
@@ -113,6 +112,7 @@ fn every_read_reaches_the_engine_through_wrappers_and_the_remote_store() {
     assert_eq!(results, read_all(&engine));
 
     let calls = recorder.1.lock();
+    // The recorder splits this call, as a wrapper does by default.
     let parts = |(read, _): samples::CallRecord| match read {
         "member_and_conversation" => vec!["member", "conversation"],
         read => vec![read],

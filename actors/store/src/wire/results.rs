@@ -60,6 +60,8 @@ messages! {
     Option<WorkspaceRow> [row] = StoreFoundWorkspace { row } => Workspace;
     Option<TokenRow> [row] = StoreFoundToken { row } => Token;
     Option<ItemRow> [row] = StoreFoundItem { row } => Item;
+    MemberAndConversation [(member, conversation)]
+        = StoreMemberAndConversation { member, conversation } => MemberAndConversation;
 
     // Lists.
     Vec<ClaimOutcome> [outcomes] = StoreClaimed { outcomes } => Claimed;

@@ -12,6 +12,9 @@ impl<W: Wrapper> Store for W {
     fn append_shared(&self, append: Arc<Append>) -> StoreFuture<Appended> {
         Wrapper::append_shared(self, append)
     }
+    fn record_followed(&self, heads: Vec<(LogId, Head)>) -> StoreFuture<usize> {
+        Wrapper::record_followed(self, heads)
+    }
     fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>> {
         Wrapper::head(self, log)
     }

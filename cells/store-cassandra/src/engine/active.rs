@@ -9,7 +9,7 @@
 use super::records::Progress;
 use super::rows::{FAN_OUT_MAX, Writes, all, first_page};
 use super::{CassandraStore, Result, keys};
-use crate::statement::{Change, KEY_MIN, Partition, ReadMode, Row, Select, Table};
+use crate::statement::{Change, KEY_MIN, Partition, Row, Select, Table};
 use actors_store::fence::{ACTIVE_MINUTES_MAX, LAST_ACTIVE_MINUTES};
 use actors_store::indexes::ChangeKey;
 use actors_store::page::rows_max;
@@ -331,13 +331,12 @@ impl CassandraStore {
         let mut logs = logs.into_iter();
         while rows.len() <= limit && logs.len() > 0 {
             let next: Vec<LogId> = logs.by_ref().take(limit + 1 - rows.len()).collect();
-            let reads: Vec<_> =
-                next.iter().map(|log| self.settle(log, ReadMode::Quorum).map(Ok).boxed()).collect();
+            let reads: Vec<_> = next.iter().map(|log| self.head_with_followed(log).map(Ok).boxed()).collect();
             let heads = all(reads).await?;
             for (log, head) in next.into_iter().zip(heads) {
                 // A blocked log must not prevent the recovery of the others. Its next activation recovers it.
                 if head.is_ok() || !self.is_blocked(&log) {
-                    rows.extend(head?.map(|head| (log, head.head)));
+                    rows.extend(head?.map(|head| (log, head)));
                 }
             }
         }

@@ -8,6 +8,7 @@ use actors_store::fence::{self, BucketAction};
 use actors_store::keys::Key;
 use actors_store::view_rows::{RowChange, View, for_each_row};
 use actors_store::{Append, Appended, LogId, StoreError, ViewWrite, erasure, replica};
+use futures::future::try_join_all;
 use proto::id::ChannelId;
 use proto::record::seal_at;
 use proto::v1::{Event, Head, LogRow};
@@ -56,6 +57,27 @@ impl PostgresStore {
             }
         }
         Err(StoreError::Busy)
+    }
+
+    /// Implements [`actors_store::Store::record_followed`]. The changes wait together, so they share transactions.
+    pub(super) async fn write_followed(self, heads: Vec<(LogId, Head)>) -> Result<usize> {
+        let writes = heads.iter().map(|(log, head)| self.swap_followed(log, head));
+        Ok(try_join_all(writes).await?.into_iter().filter(|is_swapped| *is_swapped).count())
+    }
+
+    async fn swap_followed(&self, log: &LogId, head: &Head) -> Result<bool> {
+        let key = Kind::Head.of(log);
+        // The next append must not guess the head that this replaces.
+        let mut known = self.known_head(log).lock_owned().await;
+        *known = None;
+
+        let [stored] = self.fetch([Range::single(&key)]).await?;
+        let Some(mut record) = single::<HeadRecord>(&stored)?.filter(|record| record.head == *head) else {
+            return Ok(false);
+        };
+
+        record.head.followed = head.tail;
+        self.session.write(Change::swap(&key, stored_bytes(&stored), seal_at(key.bytes(), &record))).await
     }
 
     async fn add_rows(&self, change: &mut Change, append: &Append) -> Result<()> {

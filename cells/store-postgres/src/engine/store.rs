@@ -33,6 +33,9 @@ impl Store for PostgresStore {
         fence::assert_valid_append(&append);
         Box::pin(self.clone().append_in_order(append))
     }
+    fn record_followed(&self, heads: Vec<(LogId, Head)>) -> StoreFuture<usize> {
+        Box::pin(self.clone().write_followed(heads))
+    }
     fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>> {
         Box::pin(
             self.get(&Kind::Head.of(log))

@@ -58,6 +58,7 @@ impl<'a> Group<'a> {
         for (append, _) in self.appends.iter().zip(&minutes).filter(|(_, minute)| minute.is_none()) {
             pending.forget_minute(Some(append.slot));
             logs.push(append.log.clone());
+            logs.extend(pending.log_with_later_minute(append).cloned());
         }
         drop(pending);
         state.apply(database, &Needs::Logs(logs))?;
@@ -66,6 +67,11 @@ impl<'a> Group<'a> {
 }
 
 impl Engine {
+    /// See [`crate::pending::Pending::log_with_later_minute`].
+    pub fn log_with_later_minute(&self, append: &Append) -> Option<LogId> {
+        self.state.read().pending().log_with_later_minute(append).cloned()
+    }
+
     /// Runs `work` in a durable transaction that has the needed appends. `work` also returns whether it wrote anything.
     /// If the commit fails, `was_applied` checks on a snapshot whether it was applied anyway, and returns `None` if it
     /// cannot tell.

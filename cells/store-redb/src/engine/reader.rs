@@ -5,8 +5,8 @@
 //! blocking thread repeats the read.
 
 use super::{Engine, Result, State, catch_panic};
-use crate::pending::{Needs, Pending};
-use actors_store::StoreError;
+use crate::pending::{Needs, Pending, PendingLog};
+use actors_store::{LogId, StoreError};
 use redb::{Database, ReadTransaction, ReadableDatabase};
 use std::time::Duration;
 
@@ -74,6 +74,24 @@ impl Reader<'_> {
             drop(pending);
             work(&snapshot, copied).map(Some)
         })
+    }
+
+    /// Runs `work` on a snapshot and on what `copy` takes from a log's deferred appends, if it has any. If `copy`
+    /// returns `None`, those appends are applied instead.
+    pub fn read_merged<P, T>(
+        self,
+        log: &LogId,
+        copy: impl Fn(&PendingLog) -> Option<P>,
+        work: impl Fn(&ReadTransaction, Option<P>) -> Result<T>,
+    ) -> Result<T, StoreError> {
+        let merge = |snapshot: &ReadTransaction, copied: Option<Option<P>>| match copied {
+            Some(None) => Ok(None),
+            copied => work(snapshot, copied.flatten()).map(Some),
+        };
+        match self.read_with_pending(|pending| pending.of(log).map(&copy), merge)? {
+            Some(found) => Ok(found),
+            None => self.read(&Needs::Logs(vec![log.clone()]), |snapshot| work(snapshot, None)),
+        }
     }
 
     /// `work` returns `None` if it would have to wait.

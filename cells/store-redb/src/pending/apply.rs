@@ -1,10 +1,10 @@
 //! Writes deferred appends to the tables. Their events and messages are copied in encoded form.
 
-use super::PendingLog;
-use crate::engine::{EngineError, Result};
-use crate::tables::{Tables, damaged, put};
+use super::{PendingLog, malformed};
+use crate::engine::Result;
+use crate::tables::{BodyKey, Tables, damaged, has_external_body, put};
 use actors_store::keys::Key;
-use actors_store::{BatchId, INLINE_BODY_MAX, LogId, ViewWrite, replica};
+use actors_store::{BatchId, INLINE_BODY_MAX, LogId, ViewWrite, erasure, replica};
 use prost::Message;
 use prost::bytes::Bytes;
 use proto::record::seal_with;
@@ -44,12 +44,26 @@ struct RowNumber {
     number: u64,
 }
 
-fn malformed(why: impl std::fmt::Display) -> EngineError {
-    EngineError::Damaged(format!("a deferred append is malformed: {why}"))
+fn number_of(row: &[u8]) -> Result<u64> {
+    Ok(RowNumber::decode(row).map_err(malformed)?.number)
 }
 
-fn key_of(log: &Key, row: &[u8]) -> Result<Key> {
-    Ok(log.clone().u64(RowNumber::decode(row).map_err(malformed)?.number))
+fn decode_view(view: Bytes) -> Result<ViewWrite> {
+    ViewWrite::try_from(StoreView::decode(view).map_err(malformed)?).map_err(malformed)
+}
+
+impl PendingLog {
+    /// Returns the view writes of these appends, in order.
+    pub fn into_views(self) -> Result<Vec<ViewWrite>> {
+        let mut writes = Vec::with_capacity(self.sizes.len());
+        let mut rest = Bytes::from(self.encoded);
+        while !rest.is_empty() {
+            for view in EncodedAppend::decode_length_delimited(&mut rest).map_err(malformed)?.views {
+                writes.push(decode_view(view)?);
+            }
+        }
+        Ok(writes)
+    }
 }
 
 impl Tables<'_> {
@@ -69,20 +83,27 @@ impl Tables<'_> {
                 self.put_encoded_event(&log, EncodedLogRow { event, batch: batch.clone() })?;
             }
             for view in views {
-                let Some(message) = EncodedView::decode(view.clone()).map_err(malformed)?.message else {
-                    let write = ViewWrite::try_from(StoreView::decode(view).map_err(malformed)?)
-                        .map_err(malformed)?;
-                    match replica::is_mark(&write) {
-                        true => self.add_to_outbox(&log, last, encoded.to_vec())?,
-                        false => self.view(id, &log, &write)?,
-                    }
+                if let Some(message) = EncodedView::decode(view.clone()).map_err(malformed)?.message {
+                    self.put_encoded_message(&log, &message)?;
                     continue;
-                };
-                let key = key_of(&log, &message)?;
-                let copy = |bytes: &mut Vec<u8>| bytes.extend_from_slice(&message);
-                self.message
-                    .insert(key.bytes(), &*seal_with::<MessageRow>(key.bytes(), message.len(), copy))?;
+                }
+                match decode_view(view)? {
+                    write if replica::is_mark(&write) => self.add_to_outbox(&log, last, encoded.to_vec())?,
+                    write @ ViewWrite::Redact { .. } => self.erase(&log, erasure::of_views(&[write]))?,
+                    write => self.view(id, &log, &write)?,
+                }
             }
+        }
+        Ok(())
+    }
+
+    fn put_encoded_message(&mut self, log: &Key, message: &[u8]) -> Result<()> {
+        let us = number_of(message)?;
+        let key = log.clone().u64(us);
+        let sealed =
+            seal_with::<MessageRow>(key.bytes(), message.len(), |bytes| bytes.extend_from_slice(message));
+        if self.message.insert(key.bytes(), &*sealed)?.is_some_and(|old| has_external_body(old.value())) {
+            self.body.remove(BodyKey::Message(us).key(log).bytes())?;
         }
         Ok(())
     }
@@ -93,7 +114,7 @@ impl Tables<'_> {
             let batch = BatchId(row.batch[..].try_into().map_err(malformed)?);
             return self.put_event(log, Message::decode(row.event).map_err(malformed)?, batch);
         }
-        let key = key_of(log, &row.event)?;
+        let key = log.clone().u64(number_of(&row.event)?);
         let sealed = seal_with::<LogRow>(key.bytes(), row.encoded_len(), |bytes| row.encode_raw(bytes));
         if self.log.insert(key.bytes(), &*sealed)?.is_some() && !cluster::planted!(TailUnchecked) {
             return Err(damaged("log", key.bytes(), "it lies beyond the tail"));

@@ -60,7 +60,9 @@ pub(super) fn replay<'a>(
                 continue;
             }
             pending.forget_minute(Some(append.slot));
-            apply_deferred(tables, &mut pending, &Needs::Logs(vec![append.log.clone()]))?;
+            let logs =
+                [&append.log].into_iter().chain(pending.log_with_later_minute(&append)).cloned().collect();
+            apply_deferred(tables, &mut pending, &Needs::Logs(logs))?;
             apply(tables, &append)?;
         }
     }
