@@ -55,6 +55,7 @@ use cluster::ownership::slots::changed::ChangedSlots;
 use cluster::ownership::table::Table;
 use cluster::placement::AdvertisedEndpoint;
 use clustered::{ClusterHandles, LeaveHandle};
+use futures::future::join;
 pub use inspect::register_node_stats;
 use inspect::{ClusterAccess, NodeStats};
 use ractor::{Actor, ActorCell, ActorProcessingErr, ActorRef, SupervisionEvent};
@@ -71,6 +72,9 @@ const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Maximum time that a stopping node waits for its journaled posts to be appended.
 const JOURNAL_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Maximum time that a stopping node takes to record which logs have finished their follow-ups.
+const FOLLOW_UP_RECORDS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The reason why a node failed to start. No part of it is running.
 #[derive(Debug, thiserror::Error)]
@@ -215,6 +219,7 @@ impl Node {
         start_background_work(&gateway, others.as_ref(), &endpoint, appender.claims.is_exclusive());
         let recovery = recover_lost_slots(context.clone(), root.clone(), lost, (relay.mailbox, peers));
         host.spawn_critical("lost slots", recovery);
+        context.router.finished_logs().start();
 
         let (replaced_sender, replaced) = watch::channel(false);
         let claimed = claimed.claimed;
@@ -298,13 +303,16 @@ impl Node {
         self.stop_actors();
     }
 
-    /// The first half of [`Self::shut_down`]: appends the journaled posts, and saves the apps' cursors.
+    /// The first half of [`Self::shut_down`]: appends the journaled posts, and saves the apps' cursors and the
+    /// progress of follow-ups.
     #[cluster::boxed]
     pub async fn save_progress(&self) {
         if let Some(queues) = self.gateway.write_behind() {
             queues.wait_until_empty(JOURNAL_FLUSH_TIMEOUT).await;
         }
-        AppDispatchers::of(&self.context).save(&self.context.host).await;
+        let Context { host, router, .. } = &self.context;
+        let records = host.timeout(FOLLOW_UP_RECORDS_TIMEOUT, router.finished_logs().record_all());
+        let _ = join(AppDispatchers::of(&self.context).save(host), records).await;
     }
 
     /// The second half of [`Self::shut_down`].

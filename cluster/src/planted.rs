@@ -311,6 +311,8 @@ bugs! {{
     RevocationLost: "acknowledged-revocation-lost" breaks "responses",
     /// A repeated import does not recognise the channel that the first one has matched by name.
     ImportForgetsDestination: "import-forgets-destination" breaks "access",
+    /// A log's follow-ups are recorded as complete although it has had further events since they were.
+    LaterFollowUpsRecorded: "later-follow-ups-recorded" breaks "follow-ups",
 }}
 
 impl InjectedBug {

@@ -155,6 +155,11 @@ pub static SCENARIOS: &[Scenario] = &[
         run: |world, _| Box::pin(failover::clock_jumps::run(world)),
     },
     Scenario {
+        name: "follow-ups",
+        about: "owners end while follow-ups are pending or finished; none is lost, and idle logs repeat none",
+        run: |world, _| Box::pin(failover::follow_ups::run(world)),
+    },
+    Scenario {
         name: "cassandra",
         about: "the Cassandra engine on a simulated database with timeouts, late writes and competing owners",
         run: |world, settings| Box::pin(failover::cassandra::run(world, settings)),

@@ -14,6 +14,8 @@ pub mod consumer;
 pub mod extensions;
 pub mod fairness;
 pub mod file_shares;
+#[doc(hidden)]
+pub mod finished_logs;
 pub mod history;
 pub mod home;
 mod loaded_logs;

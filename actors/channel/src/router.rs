@@ -23,6 +23,7 @@ use crate::clock_guard::ClockGuard;
 use crate::config::Config;
 use crate::consumer::changes::ChangeFeed;
 use crate::extensions::Extensions;
+use crate::finished_logs::FinishedLogs;
 use crate::loaded_logs::LoadedLogs;
 use crate::mailbox_limiter::{MailboxLimiter, QueueHighWater};
 use crate::peer_client::Peers;
@@ -89,6 +90,7 @@ struct Shared {
     extensions: Extensions,
     typing_threads: typing::TypingThreads,
     loaded_logs: LoadedLogs,
+    finished_logs: FinishedLogs,
 }
 
 /// Routes requests to channels by slot. Cheap to clone.
@@ -126,6 +128,7 @@ impl Router {
             extensions: Extensions::default(),
             typing_threads: typing::TypingThreads::default(),
             loaded_logs: LoadedLogs::new(appender.host.clone()),
+            finished_logs: FinishedLogs::new(appender.host.clone(), appender.store.clone()),
             heads: Batcher::new(appender.host.clone(), appender.store.clone(), HEADS),
             fairness: crate::fairness::Fairness::new(&appender.host, &config),
             appender,
@@ -163,6 +166,11 @@ impl Router {
     /// Returns the feed that notifies log consumers of changes.
     pub fn changes(&self) -> &ChangeFeed {
         &self.0.changes
+    }
+    /// Returns the logs whose finished follow-ups the store has yet to learn of.
+    #[doc(hidden)]
+    pub fn finished_logs(&self) -> &FinishedLogs {
+        &self.0.finished_logs
     }
     /// Returns the node's services of higher layers.
     pub fn extensions(&self) -> &Extensions {

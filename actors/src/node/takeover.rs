@@ -9,7 +9,7 @@ use actors_channel::relay_message::RelayMessage;
 use actors_channel::router::Router;
 use actors_channel::router::activation::{ACTIVATION_TASK, LATE_APPEND_CHECKS, backoffs};
 use actors_context::Context;
-use actors_store::{ACTIVE_ROWS_MAX, LogId, READ_ROWS_MAX, StoreError};
+use actors_store::{ACTIVE_ROWS_MAX, ListPage, LogId, READ_ROWS_MAX, StoreError};
 use cluster::host::Host;
 use cluster::jobs::JobError;
 use cluster::node::Node as Me;
@@ -26,6 +26,8 @@ use tokio::sync::mpsc;
 /// In a workspace that arrives, follow-ups are repeated at once in the logs with events this close to its last one, in
 /// microseconds. Other logs repeat theirs when they are next used.
 const RECENT_US: u64 = 3600 * 1_000_000;
+/// The number of slots in one read of their active logs, if all of them have more than one page.
+const SLOTS_PER_READ: usize = 128;
 
 /// Claims a starting node's slots. A standalone node has no peers, so it also takes the slots that other nodes have
 /// left in the store: after a restore, a copy or a change of its name. If one still runs, the fence protects the logs.
@@ -115,7 +117,21 @@ async fn active_logs(context: &Context, slots: &BTreeSet<Slot>) -> Result<Vec<(L
     if slots.is_empty() {
         return Ok(Vec::new());
     }
-    let mut logs = load::all_pages(|after| context.store.last_active(&slots, after, ACTIVE_ROWS_MAX)).await?;
+
+    let ListPage { rows: mut logs, more } = context.store.last_active(&slots, None, ACTIVE_ROWS_MAX).await?;
+    if more {
+        // An engine lists all logs of the slots for each page, so the other pages are read for a few slots at a time.
+        let first_page_end = logs.last().map(|(log, _)| log.clone());
+        for part in Vec::from_iter(&slots).chunks(SLOTS_PER_READ) {
+            let part: BTreeSet<Slot> = part.iter().copied().copied().collect();
+            let page = |after: Option<LogId>| {
+                context.store.last_active(&part, after.or_else(|| first_page_end.clone()), ACTIVE_ROWS_MAX)
+            };
+            let rest = load::all_pages(page).await?;
+            logs.extend(rest.into_iter().filter(|(log, _)| part.contains(&Router::slot(log))));
+        }
+    }
+
     // A store that runs an older version returns the channels of all slots.
     let is_ours = |slot| slots.contains(&slot) && context.router.is_local(slot);
     logs.retain(|(log, _)| is_ours(Router::slot(log)));

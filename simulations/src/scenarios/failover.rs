@@ -33,6 +33,7 @@ pub mod edge_cache;
 mod fan_out;
 pub mod files;
 mod fixture;
+pub(super) mod follow_ups;
 pub mod gateway_drain;
 mod gray_cells;
 pub mod in_flight;

@@ -37,3 +37,33 @@ async fn a_node_that_is_killed_does_not_fail_the_stop_of_the_others() -> Result<
     assert_eq!(node.ended().await?, 0);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_start_after_a_clean_stop_loads_no_channel_whose_follow_ups_are_done() -> Result<()> {
+    const CHANNELS: usize = 20;
+    let data = Arc::new(ScratchDir::new()?);
+    let options = || serve_options(&[]).set(&["actors.api_rate_factor=0"]).on(data.clone());
+    let node = Node::open(options()).await?;
+    let ann = node.person("ann").await?;
+    for number in 0..CHANNELS {
+        node.create_channel(&ann.token, &format!("new{number}"), false).await?;
+    }
+    let loads = async |node: &Node| metrics::read(&node.base_url, "waggle_channels_started_total", &[]).await;
+
+    // A killed node has recorded nothing, as no earlier release has. Its successor repeats the follow-ups.
+    let node = node.restart().await?;
+    let has_loaded = async || {
+        let loaded = metrics::read(&node.base_url, "waggle_channel_load_duration_seconds_count", &[]).await?;
+        Ok(loaded > CHANNELS as f64)
+    };
+    eventually("the loads", has_loaded).await?;
+    node.until_admin("search status", |status| status.contains("current")).await?;
+    assert_eq!(node.stop().await?, 0);
+
+    // The index's first check follows the takeover's choice of the logs to load.
+    let node = Node::serve(options()).await?;
+    node.until_admin("search status", |status| status.contains("current")).await?;
+    let loads = loads(&node).await?;
+    assert!(loads < CHANNELS as f64, "{loads} logs were loaded");
+    Ok(())
+}

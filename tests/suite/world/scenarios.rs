@@ -114,6 +114,11 @@ fn erasure_survives_logs_that_a_failover_cuts_unevenly() {
 }
 
 #[test]
+fn no_follow_up_is_lost_and_idle_logs_repeat_none() {
+    assert_counted(&simulate("follow-ups", "", "1..1"), "follow-ups", &["rounds"], 4);
+}
+
+#[test]
 fn nothing_expires_by_a_clock_that_has_jumped() {
     assert_counted(&simulate("clock", "", "1..1"), "clock", &["restarts", "pauses"], 20);
 }

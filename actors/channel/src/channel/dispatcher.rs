@@ -12,6 +12,7 @@ use actors_store::live::with_deleted;
 use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError};
 use cluster::host::{FaultPoint, Host};
 use proto::code;
+use proto::id::ChannelId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
@@ -22,8 +23,11 @@ use std::sync::Arc;
 pub const FOLLOW_UP: &str = "channel follow-up";
 
 impl ActiveChannel {
-    /// Starts all follow-ups that may run now.
+    /// Starts all follow-ups that may run now, or reports that none is left.
     pub(crate) fn run_follow_ups(&mut self) {
+        if self.outbox.is_empty() {
+            return self.report_finished();
+        }
         while let Some(StartedFollowUp { seq, log, mut command, failures }) = self.outbox.next() {
             let router = self.args.router.clone();
             let host = self.args.host().clone();
@@ -85,6 +89,15 @@ impl ActiveChannel {
                 }
                 guard.send(ChannelMsg::Followed(log, Some(seq)));
             });
+        }
+    }
+
+    /// A takeover never repeats the follow-ups of a user's log, so those need no record.
+    fn report_finished(&self) {
+        if !matches!(self.args.id.channel, ChannelId::User(_))
+            && let Some(end) = self.hot.as_ref().and_then(|hot| hot.log.unfollowed_end())
+        {
+            self.args.router.finished_logs().add(&self.args.id, end);
         }
     }
 

@@ -53,6 +53,8 @@ pub struct LogWriter {
     countable: u64,
     broadcast: u64,
     followed: u64,
+    /// The value of `followed` in the stored head, or in the batch in flight.
+    stored_followed: u64,
     pub(super) window: DedupWindow,
     staged: VecDeque<StagedEvent>,
     /// The events of the batch in flight, oldest first.
@@ -75,6 +77,7 @@ impl LogWriter {
             countable: head.countable,
             broadcast: head.broadcast,
             followed: head.followed,
+            stored_followed: head.followed,
             window,
             staged: VecDeque::new(),
             in_flight: Vec::new(),
@@ -92,6 +95,11 @@ impl LogWriter {
     /// Records that follow-ups are complete up to `seq`. The next append persists this.
     pub fn set_followed(&mut self, seq: u64) {
         self.followed = self.followed.max(seq);
+    }
+    /// Returns the seq and the time of the last event, if that is durable and the store does not know its follow-ups
+    /// to be complete.
+    pub(super) fn unfollowed_end(&self) -> Option<(u64, Micros)> {
+        (self.is_idle() && self.stored_followed < self.durable).then_some((self.durable, self.last_us))
     }
     /// Returns whether this owner has appended, which fences off all previous owners. Until then, an append that was in
     /// flight during the load may still commit without this owner's knowledge.
@@ -210,6 +218,7 @@ impl LogWriter {
         }
         let mut views = std::mem::take(&mut self.in_flight[0].views);
         self.in_flight.iter_mut().for_each(|staged| views.append(&mut staged.views));
+        self.stored_followed = self.followed_after_batch();
         Some(Append {
             log: self.id.clone(),
             slot: self.slot,
@@ -217,7 +226,7 @@ impl LogWriter {
             tail: self.durable,
             epoch: self.epoch(),
             batch,
-            followed: self.followed_after_batch(),
+            followed: self.stored_followed,
             events: self.in_flight.iter().map(|staged| staged.event.clone()).collect(),
             views,
         })

@@ -130,6 +130,7 @@ fn arguments(bug: InjectedBug) -> RunArgs {
         InjectedBug::BeaconBeforeAppend | InjectedBug::RefusalHidesFirstTry | InjectedBug::NoEagerRestart => {
             "in-flight"
         }
+        InjectedBug::LaterFollowUpsRecorded => "follow-ups",
         _ if bug.breaks() == "homes" => "storing-regions",
         _ if matches!(bug.breaks(), "access" | "erasure" | "responses") => "surfaces",
         _ if is(Bug::needs_cassandra) => "cassandra",

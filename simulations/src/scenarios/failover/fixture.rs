@@ -101,6 +101,7 @@ impl FailoverCluster {
             Backend::Memory => network.serve_store(&host(), store.clone()),
             Backend::Counted(hook) => network.serve_store(&host(), Arc::new(HookedStore::new(memory, hook))),
             Backend::Faulty(hook) => network.serve_store(&host(), Arc::new(HookedStore::new(memory, hook))),
+            Backend::Blocked(hook) => network.serve_store(&host(), Arc::new(HookedStore::new(memory, hook))),
             Backend::Database(database) => network = network.on_database(database),
         }
         let client_machine = world.machine("people", Hardware::default());

@@ -4,7 +4,7 @@ use super::fixture::{GATEWAYS, NODES_MIN};
 use super::gray_cells::AppendFaults;
 use crate::harness::sim_database::SimDatabase;
 use crate::world::World;
-use crate::world::hooked_store::ReadCounter;
+use crate::world::hooked_store::{AppendBlocker, ReadCounter};
 use actors_channel::config::Config;
 
 /// The store that the nodes use.
@@ -12,6 +12,7 @@ pub(super) enum Backend {
     Memory,
     Counted(ReadCounter),
     Faulty(AppendFaults),
+    Blocked(AppendBlocker),
     /// Each node runs the Cassandra engine, and the store in memory stays empty.
     Database(SimDatabase),
 }
