@@ -3,7 +3,7 @@
 | Variable | Default | Meaning |
 |---|---|---|
 | `WAGGLE_BASELINE` | None | A build of the last release. It is measured as well as `WAGGLE`. |
-| `WORKDAY_CLIENT` | `current` | With `baseline`, people use the web client of 9d918a5b. |
+| `WORKDAY_CLIENT` | `current` | The web client with `WAGGLE`: `released` is that of 0.4.0, `baseline` of 0.2.0. |
 | `WORKDAY_PEOPLE` | 2000 | The rate and the time of the set-up grow with it. A database serves half of them. |
 | `WORKDAY_SECONDS` | 10 | The length of the warm-up. The samples are in proportion, and a latency's lasts 30 s. |
 | `WAGGLE_SEEDS` | target/benches/seeds | Keeps the stores with the people's past. |

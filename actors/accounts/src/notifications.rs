@@ -1,13 +1,12 @@
 //! The web client's calls about notifications. They need its session, with which a push subscription ends.
 
 use crate::args;
+use actors_api::thread_subscription::Subscription;
 use actors_api::{ApiResult, Call, access};
-use actors_notifications::inbox::Inbox;
-use actors_notifications::{Notifier, account, devices, threads};
+use actors_notifications::{Notifier, account, devices};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use proto::code;
-use proto::ts::{self, Micros};
 use serde_json::json;
 
 /// The start of these calls' actions.
@@ -47,32 +46,12 @@ async fn info(call: &Call) -> ApiResult {
     })))
 }
 
-/// Returns the caller's read position in a thread that has unread replies.
-async fn unread_after(
-    call: &Call,
-    args: &args::Thread<'_>,
-    channel: &str,
-    thread_us: Micros,
-) -> Result<Option<Micros>, Failure> {
-    // Every member's client may ask about a thread when it gets a reply. Only one that opens it needs the inbox.
-    if !args.with_unread.get()? {
-        return Ok(None);
-    }
-    let mut inbox = Inbox::open_cached(&call.context, &call.me.login).await?;
-    let news = inbox.threads_with_news();
-    let Some(reference) = news.iter().find(|one| one.channel == channel && one.target_us == thread_us) else {
-        return Ok(None);
-    };
-    Ok(inbox.thread(reference).await?.filter(|thread| thread.unread > 0).map(|thread| thread.read_us))
-}
-
 /// Returns whether the caller follows a thread, and where its unread replies start.
 async fn thread(call: &Call) -> ApiResult {
     let args = args::Thread::parse(&call.args);
     let conversation = access::channel(call, args.channel.get()?).await?;
     access::require_readable(call, &conversation)?;
     let thread_us = args.thread_ts.get(code::THREAD_NOT_FOUND)?.unwrap_or(0);
-    let followers = threads::followers(&call.context, &call.log(&conversation.id), thread_us).await?;
-    let after = unread_after(call, &args, conversation.id.as_str(), thread_us).await?.map(ts::format);
-    Ok(json::object(json!({ "following": followers.contains(call.user()), "unread_after": after })))
+    let subscription = Subscription::read(call, &conversation.id, thread_us, args.with_unread.get()?).await?;
+    Ok(json::object(json!(subscription)))
 }

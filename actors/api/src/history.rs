@@ -7,6 +7,7 @@
 
 use crate::args::{Flag, Limit, Required, RequiredText, Time};
 use crate::page::MessageCursor;
+use crate::thread_subscription::Subscription;
 use crate::{ApiResult, Call, access, args, page};
 use actors_slack::failure::Failure;
 use actors_slack::json;
@@ -68,6 +69,7 @@ crate::api_args! {
         page: Page<'a>,
         ts: Required<Time>,
         limit: Limit<PAGE_MAX, PAGE_MAX>,
+        with_subscription: Flag<false>,
     }
 }
 
@@ -192,6 +194,10 @@ pub async fn replies(call: &Call) -> ApiResult {
         ConversationKind::Im => crate::assistant::thread_state(call, &conversation.id, &parent).await?,
         _ => None,
     };
+    let mut subscription = None;
+    if args.with_subscription.get()? {
+        subscription = Some(Box::pin(Subscription::of_parent(call, &conversation.id, &parent)).await?);
+    }
     let parent_us = parent.us;
     let parent_user = parent.sender.clone();
     rows.insert(0, parent);
@@ -209,6 +215,9 @@ pub async fn replies(call: &Call) -> ApiResult {
     };
     let messages = releasing(rows).map(shape).collect();
     let mut answer = call.listing("messages", messages, json!({ "has_more": next.is_some() }));
+    if let Some(subscription) = subscription {
+        answer.insert("subscription".into(), json!(subscription));
+    }
     if let Some(next_cursor) = next {
         answer.insert("response_metadata".into(), page::next(Some(next_cursor.token())));
     }

@@ -42,6 +42,8 @@ pub mod rtm_start;
 pub mod scan;
 pub mod search;
 pub mod stars;
+#[doc(hidden)]
+pub mod thread_subscription;
 pub mod threads;
 pub mod time_zone;
 mod unread;

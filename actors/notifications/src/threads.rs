@@ -193,7 +193,7 @@ pub async fn followers(
     followers_in(context, context.views().uncached(), log, thread_us).await
 }
 
-/// Takes the thread's parent from `views`. Subscriptions come from the store, because the consumer decides only once.
+/// Takes the thread's parent from `views`.
 pub(super) async fn followers_in(
     context: &Context,
     views: Views<'_>,
@@ -201,7 +201,18 @@ pub(super) async fn followers_in(
     thread_us: Micros,
 ) -> Result<BTreeSet<UserId>, StoreError> {
     let parent = views.outline(log, thread_us).await?.unwrap_or_default();
-    let mut users = participants(&parent);
+    followers_of(context, log, thread_us, &parent).await
+}
+
+/// Like [`followers`], given the parent. Subscriptions come from the store, because the consumer decides only once.
+#[doc(hidden)]
+pub async fn followers_of(
+    context: &Context,
+    log: &LogId,
+    thread_us: Micros,
+    parent: &MessageRow,
+) -> Result<BTreeSet<UserId>, StoreError> {
+    let mut users = participants(parent);
     users.extend(parent.reply_users.iter().filter_map(|replier| UserId::parse(&replier.user).ok()));
     let threads = logs::threads(&log.workspace);
     let prefix = prefix("follow", log, thread_us);
@@ -211,7 +222,7 @@ pub(super) async fn followers_in(
         let is_last = !page.more || page.rows.is_empty();
         for (id, item) in page.rows {
             let Some(Ok(user)) = id.strip_prefix(&prefix).map(UserId::parse) else { return Ok(users) };
-            match is_left(items::value_of(item), &parent, &user) {
+            match is_left(items::value_of(item), parent, &user) {
                 true => users.remove(&user),
                 false => users.insert(user),
             };

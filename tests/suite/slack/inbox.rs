@@ -163,6 +163,29 @@ fn threads_are_followed_read_and_left() {
 }
 
 #[test]
+fn replies_come_with_the_callers_subscription_on_request() {
+    LocalNode::acme(async |node| {
+        let team = Team::new(node).await;
+        let Team { ann, bob, .. } = &team;
+        let root = team.say("question").await;
+        let subscription = async |user| {
+            let args = json!({ "ts": root, "with_subscription": true });
+            team.call(user, "conversations.replies", args).await["subscription"].clone()
+        };
+        assert_eq!(subscription(ann).await, json!({ "following": true, "unread_after": null }));
+        assert_eq!(subscription(bob).await, json!({ "following": false, "unread_after": null }));
+
+        let own = team.reply(bob, &root, "mine").await;
+        team.settle().await;
+        team.reply(ann, &root, "thanks").await;
+        team.settle().await;
+        assert_eq!(subscription(bob).await, json!({ "following": true, "unread_after": own }));
+        let plain = team.call(bob, "conversations.replies", json!({ "ts": root })).await;
+        assert_eq!(plain.get("subscription"), None);
+    });
+}
+
+#[test]
 fn activity_shows_what_still_concerns_the_user() {
     LocalNode::acme(async |node| {
         let team = Team::new(node).await;

@@ -29,6 +29,8 @@ const POLL: Duration = Duration::from_millis(20);
 pub enum WebClient {
     /// That of commit 9d918a5b.
     Baseline,
+    /// That of commit c327551f.
+    Released,
     Current,
 }
 

@@ -1,7 +1,7 @@
 //! One person's page: what it shows and has loaded, and when it marks. It follows `cells/web/client/state`.
 
 use crate::badges::Badges;
-use crate::frames::{Event, Posted, ts};
+use crate::frames::{Event, Posted, Reference, ts};
 use crate::http::{Form, Reply, Session};
 use crate::office::{Office, Room, WebClient};
 use crate::refresher::Refresher;
@@ -32,6 +32,9 @@ struct View {
     followed_thread_us: Cell<u64>,
     read_reply_us: Cell<u64>,
     draft_version: Cell<u64>,
+    /// In a direct conversation: the person's last message, and the other's mark once that is known.
+    own_us: Cell<u64>,
+    receipt_us: Cell<Option<u64>>,
 }
 
 #[derive(Deserialize)]
@@ -86,6 +89,10 @@ impl Page {
         self.office.client == WebClient::Baseline
     }
 
+    fn is_current(&self) -> bool {
+        self.office.client == WebClient::Current
+    }
+
     pub async fn open(&'static self) -> Result<()> {
         self.connect().await?;
         self.load_badges().await
@@ -138,8 +145,8 @@ impl Page {
             self.apply_post(log, event, posted);
         }
         if let Some(reference) = &event.item_kept.item.thread {
-            if event.item_kept.id == "receipt" && reference.channel == self.shown.get().id {
-                self.receipts.ask(self.office, async move || self.load_receipts().await);
+            if event.item_kept.id == "receipt" {
+                self.apply_receipt(reference);
             }
             if let Some(view) =
                 self.view(&reference.channel).filter(|_| event.item_kept.id.starts_with("reply:"))
@@ -150,11 +157,22 @@ impl Page {
         self.update_badges(log, event);
     }
 
+    fn apply_receipt(&'static self, receipt: &Reference) {
+        if self.is_current() {
+            self.view(&receipt.channel).inspect(|view| view.receipt_us.set(Some(receipt.read_us)));
+        } else if receipt.channel == self.shown.get().id {
+            self.receipts.ask(self.office, async move || self.load_receipts().await);
+        }
+    }
+
     fn apply_post(&'static self, channel: &str, event: &Event, posted: &Posted) {
         let Some(view) = self.view(channel).filter(|_| posted.thread_us == 0) else { return };
         let is_own = event.sender == self.account.id;
         let is_direct = channel.starts_with('D');
         view.newest_us.set(event.us);
+        if is_own {
+            view.own_us.set(event.us);
+        }
         if !is_own && (is_direct || posted.content.text.contains(&self.account.id)) {
             view.is_urgent.set(true);
         }
@@ -242,8 +260,11 @@ impl Page {
     /// The channels are too large for receipts.
     async fn load_receipts(&self) -> Result<()> {
         let room = self.shown.get();
-        if room.is_direct() {
+        let view = self.view_of(room);
+        let is_known = self.is_current() && view.receipt_us.get() >= Some(view.own_us.get());
+        if room.is_direct() && !is_known {
             self.api("conversations.receipts", &[("channel", &room.id)]).await?;
+            view.receipt_us.update(|known| known.or(Some(0)));
         }
         Ok(())
     }
@@ -252,12 +273,23 @@ impl Page {
     pub async fn open_thread(&self, room: &Room, thread_us: u64, newest_us: u64) -> Result<()> {
         let view = self.view_of(room);
         let thread = ts(thread_us);
-        if view.loaded_thread_us.replace(thread_us) != thread_us {
-            self.api("conversations.replies", &[("channel", &room.id), ("ts", &thread), ("limit", "500")])
-                .await?;
+        let lacks_replies = view.loaded_thread_us.replace(thread_us) != thread_us;
+        let mut lacks_subscription = view.followed_thread_us.replace(thread_us) != thread_us;
+        if lacks_replies {
+            let mut form = vec![("channel", room.id.as_str()), ("ts", &thread), ("limit", "500")];
+            match self.office.client {
+                WebClient::Baseline => {}
+                WebClient::Released => lacks_subscription = true,
+                WebClient::Current => {
+                    form.push(("with_subscription", "true"));
+                    lacks_subscription = false;
+                }
+            }
+            self.api("conversations.replies", &form).await?;
         }
-        if view.followed_thread_us.replace(thread_us) != thread_us {
-            self.web("notifications/thread", json!({ "channel": room.id, "thread_ts": thread })).await?;
+        if lacks_subscription {
+            let body = json!({ "channel": room.id, "thread_ts": thread, "with_unread": !self.is_baseline() });
+            self.web("notifications/thread", body).await?;
         }
         if newest_us > 0 && (view.read_reply_us.replace(newest_us) < newest_us || self.is_baseline()) {
             self.mark_thread(room, thread_us, newest_us).await?;

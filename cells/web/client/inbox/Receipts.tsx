@@ -5,10 +5,9 @@ import type { JSX } from "preact";
 import { names } from "../messages/footers";
 import { onlineClient } from "../state/connection";
 import { conversation } from "../state/conversations";
-import { api } from "../state/http";
-import { mayHaveReceipts, receiptsVersion } from "../state/inbox";
-import { toUs } from "../state/message";
+import { mayHaveReceipts } from "../state/inbox";
 import { prefs, savePrefs } from "../state/prefs";
+import { loadReceipts, partnerReceipts, receiptsVersion } from "../state/receipts";
 import { Icon } from "../ui/Icon";
 import { t, tx } from "../ui/i18n";
 import { reporting } from "../ui/overlay";
@@ -24,13 +23,11 @@ export function Receipts({ channel, us }: { channel: string; us: number }): JSX.
   const members = of?.info?.num_members ?? 0;
   const isWanted = isOn() && of?.isMember && members <= MEMBERS_MAX;
   const { value } = useLoaded(
-    async () =>
-      isWanted && onlineClient() && mayHaveReceipts(us)
-        ? api<{ receipts?: { user: string; ts: string }[] }>("conversations.receipts", { channel })
-        : undefined,
+    async () => (isWanted && onlineClient() && mayHaveReceipts(us) ? loadReceipts(channel, us) : undefined),
     [isWanted, members, receiptsVersion.value],
   );
-  const readers = value?.receipts?.filter(({ ts }) => toUs(ts) >= us).map(({ user }) => user) ?? [];
+  const receipts = (isWanted && (partnerReceipts(channel) ?? value)) || [];
+  const readers = receipts.filter((receipt) => receipt.us >= us).map(({ user }) => user);
   if (readers.length === 0) return null;
   return (
     <p class="receipts">

@@ -18,6 +18,7 @@ import { keepUnread } from "./marks";
 import { toUs } from "./message";
 import { notifyOfMention, settleReply } from "./notifications";
 import { channelPrefs } from "./prefs";
+import { applyReceipt, refreshReceipts } from "./receipts";
 import { refresher } from "./refresher";
 import { route } from "./router";
 import { isInPerson, seenUs } from "./seen";
@@ -53,8 +54,6 @@ let isStale = true;
 
 /** Increases when the Threads and Activity pages must load again. */
 export const inboxVersion = signal(0);
-/** Increases when the read receipts of the open conversation must load again. */
-export const receiptsVersion = signal(0);
 /** Increases when events of a listed message were skipped. */
 export const gapCount = signal(0);
 
@@ -90,7 +89,6 @@ async function fetchCounts(channel?: string): Promise<void> {
 }
 
 const refreshPages = refresher(async () => void inboxVersion.value++);
-const refreshReceipts = refresher(async () => void receiptsVersion.value++);
 const refreshCounts = refresher(async () => {
   if (isStale) await fetchCounts();
   const { channel } = route.peek();
@@ -151,7 +149,7 @@ function userEvent({ itemKept, itemDropped, marked, mentioned: named }: LogEvent
     settleReply(ensureConversation(thread.channel), Number(thread.threadUs), Number(thread.readUs), kind === "read");
   if (kind === "receipt") {
     receiptUs = Math.max(receiptUs, Number(thread?.readUs ?? 0));
-    if (thread?.channel === route.peek().channel) refreshReceipts();
+    applyReceipt(thread?.channel ?? "", Number(thread?.readUs ?? 0));
   } else if (thread || itemDropped?.kind === "ITEM_KIND_THREAD") refreshPages();
   else if (marked) applyMark(marked.channel, Number(marked.targetUs));
   else if (itemKept?.id === "read_receipts") refreshReceipts();

@@ -22,16 +22,34 @@ export function setFollowing(channel: string, threadUs: number, isFollowing: boo
 /** Returns undefined until the state is loaded. */
 export const isFollowing = (channel: string, threadUs: number) => following.value.get(keyOf(channel, threadUs));
 
-interface ThreadState {
+export interface ThreadState {
   following: boolean;
   /** The read position, if there are unread replies. An older server leaves it out. */
   unread_after?: string | null;
 }
 
-async function loadState(channel: string, threadUs: number, with_unread: boolean): Promise<ThreadState> {
-  const thread = await web<ThreadState>("notifications/thread", { channel, thread_ts: toTs(threadUs), with_unread });
+/** The states that are on their way together with the first page of their thread. */
+const arriving = new Map<string, Promise<ThreadState | undefined>>();
+
+function noteState(channel: string, threadUs: number, thread: ThreadState): ThreadState {
   if (isFollowing(channel, threadUs) === undefined) setFollowing(channel, threadUs, thread.following);
   return thread;
+}
+
+/** Takes a thread's state from a request for its replies. An older server leaves it out. */
+export function expectState(channel: string, threadUs: number, page: Promise<{ subscription?: ThreadState }>): void {
+  const key = keyOf(channel, threadUs);
+  const state = page.then(
+    ({ subscription }) => subscription && noteState(channel, threadUs, subscription),
+    () => undefined,
+  );
+  arriving.set(key, state);
+  void state.then(() => arriving.get(key) === state && arriving.delete(key));
+}
+
+async function loadState(channel: string, threadUs: number, with_unread: boolean): Promise<ThreadState> {
+  const thread = await web<ThreadState>("notifications/thread", { channel, thread_ts: toTs(threadUs), with_unread });
+  return noteState(channel, threadUs, thread);
 }
 
 export async function loadFollowing(channel: string, threadUs: number): Promise<boolean> {
@@ -41,7 +59,8 @@ export async function loadFollowing(channel: string, threadUs: number): Promise<
 /** Returns the time after which a thread's replies are unread, if any are. Also loads whether the user follows it. */
 export async function loadUnreadAfter(channel: string, threadUs: number): Promise<number | undefined> {
   const waiting = unsentMarks.get(keyOf(channel, threadUs));
-  const { unread_after } = await retrying(() => loadState(channel, threadUs, true));
+  const arrived = await arriving.get(keyOf(channel, threadUs));
+  const { unread_after } = arrived ?? (await retrying(() => loadState(channel, threadUs, true)));
   return waiting?.us ?? (unread_after ? toUs(unread_after) : undefined);
 }
 

@@ -15,6 +15,7 @@ import {
   withReply,
 } from "./message";
 import { isPassing } from "./refresher";
+import { expectState, type ThreadState } from "./threads";
 
 const PAGE_MESSAGES = 60;
 /** A reader who has scrolled through this many messages gets pages of that size. */
@@ -31,7 +32,14 @@ const PARENTS_REFRESHED_MAX = 10;
 const TIMELINES_MAX = 40;
 const RECENT_EVENTS_MAX = 500;
 
+interface SlackPage {
+  messages: SlackMessage[];
+  has_more: boolean;
+  subscription?: ThreadState;
+}
+
 interface Page {
+  subscription?: ThreadState | undefined;
   messages: Message[];
   hasMore: boolean;
 }
@@ -140,7 +148,9 @@ export class Timeline {
   }
 
   private async wholeThread(): Promise<Page> {
-    const all = await this.page({});
+    const first = this.page({ with_subscription: true });
+    expectState(this.channel, this.threadUs, first);
+    const all = await first;
     for (let pages = 1; all.hasMore && pages < THREAD_PAGES_MAX; pages++) {
       const lastUs = all.messages.at(-1)?.us ?? 0;
       const { messages, hasMore } = await this.page({ oldest: toTs(lastUs) });
@@ -155,8 +165,8 @@ export class Timeline {
     const [method, args] = threadUs
       ? ["conversations.replies", { ts: toTs(threadUs), limit: THREAD_PAGE_MESSAGES }]
       : ["conversations.history", { limit: isLong ? LONG_PAGE_MESSAGES : PAGE_MESSAGES }];
-    const page = await api<{ messages: SlackMessage[]; has_more: boolean }>(method, { channel, ...args, ...bounds });
-    return { messages: page.messages.map(fromSlack).sort((a, b) => a.us - b.us), hasMore: page.has_more };
+    const { messages, has_more, subscription } = await api<SlackPage>(method, { channel, ...args, ...bounds });
+    return { messages: messages.map(fromSlack).sort((a, b) => a.us - b.us), hasMore: has_more, subscription };
   }
 
   /** A response may predate events that arrived while it was on its way, so these are applied again after it. */

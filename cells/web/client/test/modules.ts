@@ -16,6 +16,7 @@ export * from "../state/pending";
 export { address } from "../state/router";
 export * from "../state/storage";
 export * from "../state/sync";
+export * from "../state/receipts";
 export * from "../state/threads";
 export * from "../state/timeline";
 export * from "../text/Markdown";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DIRECT, type EventBody, GENERAL, ME, MY_LOG, Page, posted } from "./page";
+import { BOB, DIRECT, type EventBody, GENERAL, ME, MY_LOG, Page, posted } from "./page";
 
 function counts({ app }: Page, channel = GENERAL): { unread: number; mentions: number } {
   const conversation = app.ensureConversation(channel);
@@ -268,4 +268,34 @@ test("a reply notifies a follower by its reference, without a request from each 
   const thread = { channel: GENERAL, threadUs: "5", readUs: "20" };
   await page.deliver(MY_LOG, { itemKept: { id: `reply:${GENERAL}:5`, item: { thread } } });
   assert.deepEqual([page.app.announcement.value, method.mock.callCount()], ["Bob: reply", 0]);
+});
+
+test("a thread's state comes with its replies, and from an older server by a request of its own", async (t) => {
+  const page = await Page.open(t);
+  const route = t.mock.fn(() => ({ following: false, unread_after: "0.000009" }));
+  page.methods["notifications/thread"] = route;
+  const open = async (threadUs: number, subscription?: object) => {
+    page.methods["conversations.replies"] = () => ({ messages: [], has_more: false, subscription });
+    void page.app.timeline(GENERAL, threadUs).open();
+    const afterUs = await page.app.loadUnreadAfter(GENERAL, threadUs);
+    return [afterUs, page.app.isFollowing(GENERAL, threadUs), route.mock.callCount()];
+  };
+  assert.deepEqual(await open(5, { following: true, unread_after: "0.000007" }), [7, true, 0]);
+  assert.deepEqual(await open(6), [9, false, 1]);
+});
+
+test("a conversation of two takes its receipt from the event, and asks only while a message seems unread", async (t) => {
+  const page = await Page.open(t);
+  const method = t.mock.fn(() => ({ receipts: [{ user: BOB, ts: "0.000010" }] }));
+  page.methods["conversations.receipts"] = method;
+  page.app.ensureConversation(DIRECT).info = { id: DIRECT, is_im: true, user: BOB };
+  const readUs = async (messageUs: number) => {
+    await page.app.loadReceipts(DIRECT, messageUs);
+    return [page.app.partnerReceipts(DIRECT)?.[0]?.us, method.mock.callCount()];
+  };
+  assert.deepEqual(await readUs(10), [10, 1]);
+  assert.deepEqual(await readUs(10), [10, 1]);
+  assert.deepEqual(await readUs(20), [10, 2]);
+  await page.deliver(MY_LOG, { itemKept: { id: "receipt", item: { thread: { channel: DIRECT, readUs: "20" } } } });
+  assert.deepEqual(await readUs(20), [20, 2]);
 });
