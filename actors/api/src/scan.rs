@@ -6,10 +6,13 @@ use actors_model::access::InConversation;
 use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_store::{MessageRange, READ_ROWS_MAX, message_pages};
+use futures::future::try_join_all;
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::MessageRow;
 
+/// Maximum number of threads that are read at once.
+const THREAD_READS_MAX: usize = 16;
 /// Maximum number of messages that one call scans, starting with the newest of each conversation.
 const SCANNED_MAX: usize = 50_000;
 
@@ -69,16 +72,30 @@ impl MessageScan {
         rows: &[MessageRow],
     ) -> Result<Vec<MessageRow>, Failure> {
         let log = call.log(&conversation.id);
-        let mut found = Vec::new();
+        // The threads are read together, so each one's limit assumes the counted replies of those before it.
+        let mut reads = Vec::new();
+        let mut expected = self.remaining;
         for parent in rows.iter().filter(|row| row.reply_count > 0) {
-            let limit = self.remaining.min(READ_ROWS_MAX);
+            let limit = expected.min(READ_ROWS_MAX);
             if limit == 0 {
                 break;
             }
-            let range = MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: true, limit };
-            let replies = call.context.store.thread(&log, parent.us, range).await?;
-            self.remaining -= replies.len();
-            found.extend(replies.into_iter().filter(|row| !row.reply_broadcast));
+            expected -= limit.min(parent.reply_count as usize);
+            reads.push((
+                parent.us,
+                MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: true, limit },
+            ));
+        }
+
+        let mut found = Vec::new();
+        for reads in reads.chunks(THREAD_READS_MAX) {
+            let threads =
+                reads.iter().map(|(parent_us, range)| call.context.store.thread(&log, *parent_us, *range));
+            for mut replies in try_join_all(threads.collect::<Vec<_>>()).await? {
+                replies.truncate(self.remaining);
+                self.remaining -= replies.len();
+                found.extend(replies.into_iter().filter(|row| !row.reply_broadcast));
+            }
         }
         Ok(found)
     }
