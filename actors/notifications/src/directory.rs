@@ -83,6 +83,15 @@ impl Directory {
         users
     }
 
+    /// Returns whether anybody wants to hear of every post in a conversation.
+    pub(super) fn hears_any_post(&self, channel: &str) -> bool {
+        !self.everywhere.is_empty() || self.by_channel.contains_key(channel)
+    }
+
+    pub(super) fn has_keywords(&self) -> bool {
+        !self.keywords.is_empty()
+    }
+
     /// Returns the listeners who have a keyword that a message contains.
     pub(super) fn keyword_users(&self, facts: &Facts) -> Vec<UserId> {
         if self.keywords.is_empty() {

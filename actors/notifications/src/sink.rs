@@ -14,6 +14,7 @@ use actors_context::{Context, items};
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::command::Command;
 use actors_model::item_table::PutCondition;
+use actors_model::message_text::Mentions;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use cluster::ownership::slots::Slot;
 use futures::FutureExt;
@@ -206,7 +207,13 @@ impl NotificationSink {
             let mut reader = FactReader::new(log, channel, is_direct == Some(true)).cached_at(batch.end());
             let mut round = Round { log, directory, mail_since_us, messages: Vec::new() };
             let mut inboxes = Recorder::new(context, log, batch.end());
+            let has_listeners = is_direct == Some(true) || directory.hears_any_post(channel.as_str());
             for event in events {
+                let may_notify = has_listeners && event.us >= floor_us;
+                // Most posts concern nobody, and need no facts.
+                if !may_notify && !directory.has_keywords() && addresses_nobody(event) {
+                    continue;
+                }
                 if let Some(Body::Reacted(reacted)) = &event.body {
                     inboxes.add_reaction(event, reacted.target_us).await?;
                 } else if let Some(edited) = edited_message(event) {
@@ -321,6 +328,13 @@ impl NotificationSink {
             Err(refusal) => Err(refusal),
         }
     }
+}
+
+/// Returns whether an event posts a message that is no reply and has no mention.
+fn addresses_nobody(event: &Event) -> bool {
+    let Some(Body::Posted(posted)) = &event.body else { return false };
+    let has_no_mention = |content| Mentions::of(content) == Mentions::default();
+    posted.thread_us == 0 && posted.content.as_ref().is_none_or(has_no_mention)
 }
 
 /// Returns the version of a message that its author's edit stores, unless it has been replaced or deleted since.

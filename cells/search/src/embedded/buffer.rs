@@ -19,6 +19,9 @@ use tantivy::{Searcher, TantivyDocument};
 const ENTRIES_MAX: usize = 10_000;
 /// So are this many words and tags. Each takes about 56 bytes of memory.
 const WORDS_MAX: usize = 200_000;
+/// Both limits are this many times as high on a node with ample memory. Only a backlog reaches them, and it then needs
+/// fewer segments and merges.
+pub(super) const AMPLE_FACTOR: usize = 4;
 /// Maximum number of changed messages that a search looks up in the index, or indexes itself. With more, it
 /// commits them.
 const LOOKUPS_MAX: usize = 256;
@@ -38,8 +41,8 @@ pub(super) struct Buffer {
 type Writing<'a> = RwLockUpgradableReadGuard<'a, Buffer>;
 
 impl Buffer {
-    fn is_full(&self) -> bool {
-        self.added.max(self.cursors.len()) >= ENTRIES_MAX || self.words >= WORDS_MAX
+    fn is_full(&self, factor: usize) -> bool {
+        self.added.max(self.cursors.len()) >= factor * ENTRIES_MAX || self.words >= factor * WORDS_MAX
     }
 
     fn cursor(&self, log: &LogId, committed: u64) -> u64 {
@@ -74,7 +77,7 @@ impl OpenFolder {
         now_us: Micros,
     ) -> tantivy::Result<()> {
         let mut buffer = self.buffer.upgradable_read();
-        if buffer.is_full() {
+        if buffer.is_full(self.buffer_factor) {
             // The last commit has failed.
             self.commit_buffer(&mut buffer, now_us)?;
         }
@@ -86,7 +89,7 @@ impl OpenFolder {
                 buffer.cursors.insert(log, (committed, to));
             }
         }
-        if may_wait && !buffer.is_full() {
+        if may_wait && !buffer.is_full(self.buffer_factor) {
             return Ok(());
         }
         self.commit_buffer(&mut RwLockWriteGuard::downgrade_to_upgradable(buffer), now_us)

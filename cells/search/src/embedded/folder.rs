@@ -47,6 +47,8 @@ pub(super) struct OpenFolder {
     recent: Mutex<Arc<RecentCursors>>,
     purged_us: AtomicU64,
     pub(super) buffer: Arc<RwLock<Buffer>>,
+    /// Multiplies the limits of the buffer.
+    pub(super) buffer_factor: usize,
 }
 
 fn cursor_key(log: &LogId) -> String {
@@ -113,7 +115,8 @@ impl OpenFolder {
         };
         let writer = Mutex::new(Some(writer));
         let recent = Mutex::new(Arc::new(recent));
-        Ok(Self { fields, reader, writer, recent, purged_us: AtomicU64::new(0), buffer })
+        let buffer_factor = if writer_bytes >= WRITER_BYTES { super::buffer::AMPLE_FACTOR } else { 1 };
+        Ok(Self { fields, reader, writer, recent, purged_us: AtomicU64::new(0), buffer, buffer_factor })
     }
 
     /// Abandons an unfinished commit and releases the folder's lock. Running searches continue.
