@@ -49,6 +49,10 @@ pub trait Machine: Send + Sync + 'static {
     fn spawn_on(&self, shard: usize, label: &'static str, task: BoxFuture<'static, ()>);
     /// Returns the number of shards: the single-threaded runtimes that hold sessions.
     fn shards(&self) -> usize;
+    /// Returns how many sessions a shard gets before the next one is used. A shard without sessions never wakes.
+    fn shard_sessions_min(&self) -> usize {
+        0
+    }
     /// Runs a closure where blocking is allowed; completes when it is done.
     fn blocking(&self, work: Blocking) -> BoxFuture<'static, ()>;
     /// Like [`Self::blocking`], for a writer that runs one closure after another. A machine may keep a thread for it,
@@ -200,6 +204,11 @@ impl Host {
     /// Returns the number of shards.
     pub fn shards(&self) -> usize {
         self.machine.shards()
+    }
+
+    /// See [`Machine::shard_sessions_min`].
+    pub fn shard_sessions_min(&self) -> usize {
+        self.machine.shard_sessions_min()
     }
     /// Runs `work` where blocking is allowed. Returns `None` if it panicked, or if the machine stopped before it
     /// finished.

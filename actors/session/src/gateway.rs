@@ -10,6 +10,7 @@ use crate::disconnects::Disconnects;
 use crate::mark_tick::MarkTick;
 use crate::relocation::{Connection, Registration, Relocations};
 use crate::shard::{GoAway, ShardMessage};
+use crate::shard_loads::ShardLoads;
 use crate::watches::PresenceWatches;
 use crate::write_behind::WriteBehind;
 use actors_channel::mailbox_limiter::{MailboxLimiter, Permit};
@@ -124,6 +125,7 @@ impl SessionPermit {
 
 impl Drop for SessionPermit {
     fn drop(&mut self) {
+        self.gateway.0.shard_loads.remove_session(self.number);
         self.gateway.0.active.decrement(1.0);
         if let Some(user) = self.user {
             let mut users = self.gateway.0.users.lock();
@@ -154,7 +156,7 @@ struct GatewayInner {
     mark_tick: MarkTick,
     write_behind: OnceLock<WriteBehind>,
     active: metrics::Gauge,
-    next: AtomicUsize,
+    shard_loads: ShardLoads,
     closed: AtomicBool,
     suspended: AtomicBool,
     relocations: Relocations,
@@ -182,6 +184,7 @@ impl Gateway {
         crate::write_behind::other_region::serve(&context);
         Self(Arc::new(GatewayInner {
             admission: Admission::new(&context, shards.len()),
+            shard_loads: ShardLoads::new(shards.len(), context.host.shard_sessions_min()),
             mark_tick: MarkTick::new(context.host.clone()),
             relocations: Relocations::following_homes(&context),
             context,
@@ -194,7 +197,6 @@ impl Gateway {
             users: Mutex::default(),
             write_behind: OnceLock::new(),
             active,
-            next: Default::default(),
             closed: Default::default(),
             suspended: Default::default(),
             disconnects: Disconnects::default(),
@@ -220,7 +222,7 @@ impl Gateway {
     pub fn admission(&self) -> &Admission {
         &self.0.admission
     }
-    /// Issues a permit for one session. Shards are assigned round-robin.
+    /// Issues a permit for one session, and chooses its shard.
     pub fn try_admit(&self) -> Result<SessionPermit, Refusal> {
         if self.0.closed.load(Ordering::Acquire) {
             return Err(Refusal::Unavailable("the node is shutting down".into()));
@@ -232,7 +234,7 @@ impl Gateway {
             metrics::counter!("waggle_sessions_refused_total").increment(1);
             return Err(Refusal::Busy { retry_after_ms: 1000 });
         };
-        let number = self.0.next.fetch_add(1, Ordering::Relaxed) % self.0.shards.len();
+        let number = self.0.shard_loads.add_session();
         self.0.active.increment(1.0);
         Ok(SessionPermit {
             gateway: self.clone(),

@@ -16,5 +16,6 @@ pub mod relay;
 pub mod relocation;
 pub mod session;
 pub mod shard;
+mod shard_loads;
 pub mod watches;
 pub mod write_behind;

@@ -35,6 +35,9 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 /// One in this many tasks that a shard runs is one that another thread has woken, if any is waiting. With Tokio's 31, a
 /// delivery behind a batch of logins would wait for 30 steps of other handshakes per login.
 const REMOTE_TASK_INTERVAL: u32 = 2;
+/// A shard gets this many sessions before the next one is used. Waking a second thread for a post costs more than it
+/// saves while one thread can write to all sockets within a few milliseconds.
+const SHARD_SESSIONS_MIN: usize = 512;
 /// The store's reads get one thread per core, but at least this many, so that some can wait for the disk.
 const READ_THREADS_MIN: usize = 4;
 /// An idle blocking thread ends after this time, which returns the memory that it holds. Tokio wakes such threads in
@@ -261,6 +264,9 @@ impl Seam for OsHost {
     }
     fn shards(&self) -> usize {
         self.shards.len()
+    }
+    fn shard_sessions_min(&self) -> usize {
+        SHARD_SESSIONS_MIN
     }
     fn busy_time(&self) -> BusyTime {
         let of = |runtime: &Handle| {
