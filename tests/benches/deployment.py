@@ -27,6 +27,7 @@ CHECKPOINTS = "waggle_store_checkpoints_total"
 CHECKPOINT_POLL_SECONDS = 2
 COUNTERS = {
     "calls": re.compile(r'waggle_store_calls_total\S*[{,]op\w*="(\w+)"'),
+    "messages": re.compile(r'waggle_cell_messages_total\S*kind="(\w+)"'),
     "statements": re.compile(r'waggle_(?:cassandra|postgres)_statements_total\S*kind="(\w+)"'),
 }
 Figures = dict[str, float]
@@ -42,7 +43,7 @@ class Build:
 
 
 CURRENT = Build(machine.WAGGLE, os.environ.get("WORKDAY_CLIENT", "current"))
-BUILDS = [CURRENT, dataclasses.replace(CURRENT, binary=BASELINE, prefix="baseline.")] if BASELINE else [CURRENT]
+BUILDS = [CURRENT, Build(BASELINE, "released", "baseline.")] if BASELINE else [CURRENT]
 
 
 class Database(Protocol):

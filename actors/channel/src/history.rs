@@ -89,6 +89,7 @@ impl HistoryCache {
         router.extensions().register(extensions::Service::HistoryCache, cache);
         if let Some(rpc) = rpc {
             let service = Arc::new(HistoryService { router: router.clone(), store: store.clone() });
+            rpc.traffic().classify(&[HISTORY_SERVICE], "views");
             rpc.register(HISTORY_SERVICE, Roles::of(&[Role::Gateway, Role::Channels]), service);
         }
     }

@@ -139,6 +139,7 @@ impl IdentityCache {
         });
         if let Some(rpc) = rpc {
             let service = Arc::new(Self { shared, router: router.clone() });
+            rpc.traffic().classify(&[IDENTITY_SERVICE], "identities");
             rpc.register(IDENTITY_SERVICE, Roles::of(&[Role::Gateway, Role::Channels]), service);
         }
     }

@@ -155,6 +155,7 @@ impl ChangeFeed {
         if self.broker.borrow().is_some() {
             return;
         }
+        rpc.traffic().classify(&[CHANGES_SERVICE], "changes");
         rpc.register(CHANGES_SERVICE, Roles::ALL, Arc::new(self.clone()));
         let unannounced = self.subscribe(Scope::Owned);
         self.host.spawn_critical("changes", announce(self.host.clone(), rpc.clone(), unannounced));

@@ -90,6 +90,7 @@ pub(super) async fn ask(
 }
 
 pub(super) fn register(router: &Router, rpc: &Rpc) {
+    rpc.traffic().classify(&[VIEW_SERVICE], "views");
     rpc.register(
         VIEW_SERVICE,
         Roles::of(&[Role::Gateway, Role::Channels]),
