@@ -30,6 +30,8 @@ use tokio::sync::watch;
 const CHANGES_SERVICE: u32 = 140;
 /// Minimum interval between announcements to other nodes.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(200);
+/// Maximum time for which a check waits for an expected takeover.
+const TAKEOVER_WAIT_MAX: Duration = Duration::from_secs(2);
 /// Maximum number of logs in one announcement.
 const ANNOUNCED_MAX: usize = 4096;
 
@@ -53,6 +55,8 @@ pub struct ChangeFeed {
     /// The slots in which this node has sent events with old timestamps to the store.
     backdated: Arc<RwLock<BTreeSet<Slot>>>,
     broker: watch::Sender<Option<Arc<dyn Broker>>>,
+    /// Whether a takeover is about to request a check, which would repeat one that began now.
+    expects_takeover: watch::Sender<bool>,
 }
 
 impl ChangeFeed {
@@ -62,6 +66,7 @@ impl ChangeFeed {
             subscribers: Arc::default(),
             backdated: Arc::default(),
             broker: watch::Sender::new(None),
+            expects_takeover: watch::Sender::new(false),
         }
     }
 
@@ -146,6 +151,20 @@ impl ChangeFeed {
     pub fn record_takeover_of(&self, slots: &BTreeSet<Slot>) {
         for subscriber in self.subscribers.read().iter() {
             subscriber.backlog.request_check(slots.iter().copied());
+        }
+        self.expects_takeover.send_replace(false);
+    }
+
+    /// Makes the consumers' first check wait for [`Self::record_takeover_of`], so that one check serves for both.
+    #[doc(hidden)]
+    pub fn expect_takeover(&self) {
+        self.expects_takeover.send_replace(true);
+    }
+
+    pub(super) async fn wait_for_expected_takeover(&self) {
+        if *self.expects_takeover.borrow() {
+            let mut expected = self.expects_takeover.subscribe();
+            let _ = self.host.timeout(TAKEOVER_WAIT_MAX, expected.wait_for(|is_expected| !is_expected)).await;
         }
     }
 

@@ -57,6 +57,7 @@ impl Work for Checks {
         let host = self.consumer.0.router.host();
         let wait = self.checkpoint_at.saturating_sub(host.monotonic());
         let _ = host.timeout(wait, self.consumer.backlog().wait_for_check_request()).await;
+        self.consumer.0.router.changes().wait_for_expected_takeover().await;
     }
 
     async fn run(&mut self) -> Result<Next, JobError> {
