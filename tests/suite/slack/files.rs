@@ -70,6 +70,28 @@ fn browser_media_are_served_with_their_types() {
 }
 
 #[test]
+fn a_reply_with_a_file_also_goes_to_the_channel_if_its_author_may_post_there() {
+    LocalNode::acme(async |node| {
+        let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
+        let parent = node.post(&ann, &c, "which one?").await;
+        let reply = async || {
+            let files = json!([{ "id": upload_file(node, &bob, "a.txt", "green").await }]);
+            json!({ "files": files, "channel_id": c, "thread_ts": parent, "reply_broadcast": true })
+        };
+
+        node.ok(&bob, "files.completeUploadExternal", reply().await).await;
+        let shown = node.history(&ann, &c).await;
+        assert_fields(&shown[0], json!({ "subtype": "thread_broadcast", "thread_ts": parent }));
+        assert_eq!(column(&shown[0]["files"], "name"), ["a.txt"]);
+
+        node.admin("channel.posting", json!({ "workspace": "acme", "channel": "tea", "mode": "admins" }))
+            .await;
+        let refusal = "restricted_action_read_only_channel";
+        node.refuses(&bob, "files.completeUploadExternal", reply().await, refusal).await;
+    });
+}
+
+#[test]
 fn uploaded_files_are_shared_in_a_thread_once_despite_retries() {
     LocalNode::acme(async |node| {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;

@@ -1,7 +1,7 @@
 //! Completing uploads. Each upload becomes a file of its owner, and a message shares it in each target conversation.
 
 use super::{ITEM_ERRORS, attach, file_json, store, upload_metadata};
-use crate::args::{Json, Required, TextList, Time};
+use crate::args::{Flag, Json, Required, TextList, Time};
 use crate::{ApiResult, Call, access, chat};
 use actors_context::Context;
 use actors_files::upload::{FileUpload, FileUploadError, sanitize_name};
@@ -33,6 +33,7 @@ crate::api_args! {
     pub(crate) struct Sharing<'a> {
         channels: TextList<'a>,
         thread_ts: Time,
+        reply_broadcast: Flag<false>,
         initial_comment: String,
         blocks: Json<'a>,
         linking: chat::Linking<'a>,
@@ -115,6 +116,7 @@ async fn share(
     proto::key::check(key, call.context.host.now_us()).map_err(Refusal::BadKey)?;
     let to = destinations(call, channels).await?;
     let thread_us = thread(call, args, &to).await?;
+    let reply_broadcast = args.reply_broadcast.get()? && thread_us != 0;
     let text = args.initial_comment.clone();
     if text.chars().count() > call.context.config.text_chars_max {
         return Err(Failure::named(code::MSG_TOO_LONG));
@@ -123,7 +125,7 @@ async fn share(
     let (text, blocks) = Box::pin(chat::file_comment(call, &args.linking, text, args.blocks)).await?;
     let mut content = Content { text, blocks, ..rtm::author(&call.me.login) };
     for conversation in &to {
-        access::check_post(call, conversation, thread_us != 0, &content).await?;
+        access::check_post(call, conversation, thread_us != 0 && !reply_broadcast, &content).await?;
     }
     let mut files = Vec::with_capacity(named.len());
     for (id, title) in &named {
@@ -135,7 +137,7 @@ async fn share(
     for conversation in &to {
         let content = content.clone();
         let client_msg_id = String::new();
-        let mut verb = Operation::Post { content, thread_us, reply_broadcast: false, client_msg_id };
+        let mut verb = Operation::Post { content, thread_us, reply_broadcast, client_msg_id };
         let attached = attach::prepare(call, &conversation.id, &mut verb).await?;
         // The idempotency key ensures that an upload is shared only once per conversation.
         let command = Command::by(call.user(), verb).keyed(key);
