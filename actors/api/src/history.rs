@@ -320,7 +320,13 @@ impl<'a> Renderer<'a> {
         if let Some(profile) = self.bots.get(&row.sender).filter(|_| is_by_bot(row)) {
             shape.insert("bot_profile".into(), profile.clone());
         }
-        if let Some(reactions) = message::reactions(&self.reactions, row.us) {
+        let reactions = message::reactions_of(&self.reactions, row);
+        // A client cannot otherwise tell where a removed reaction belongs when it is added again.
+        let shown = reactions.as_ref().and_then(Value::as_array).map_or(0, Vec::len);
+        if shown < row.emoji.len() {
+            shape.insert("has_removed_reactions".into(), true.into());
+        }
+        if let Some(reactions) = reactions {
             shape.insert("reactions".into(), reactions);
         }
         if !self.has_metadata {

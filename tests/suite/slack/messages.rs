@@ -152,13 +152,38 @@ fn reactions_are_counted_once_per_user_and_taken_back() {
         node.refuses(&bob, "reactions.add", wave("wave"), "already_reacted").await;
         let got = node.ok(&ann, "reactions.get", json!({ "channel": channel, "timestamp": ts })).await;
         let expected = json!([
-            { "name": "thumbsup::skin-tone-2", "users": [bob.id], "count": 1 },
             { "name": "wave", "users": [ann.id, bob.id], "count": 2 },
+            { "name": "thumbsup::skin-tone-2", "users": [bob.id], "count": 1 },
         ]);
         assert_eq!((&got["type"], &got["message"]["reactions"]), (&json!("message"), &expected));
         node.ok(&bob, "reactions.remove", wave("wave")).await;
         node.refuses(&bob, "reactions.remove", wave("wave"), "no_reaction").await;
-        assert_eq!(node.history(&ann, &channel).await[0]["reactions"][1]["users"], json!([ann.id]));
+        assert_eq!(node.history(&ann, &channel).await[0]["reactions"][0]["users"], json!([ann.id]));
+    });
+}
+
+#[test]
+fn reactions_keep_the_order_of_their_first_use() {
+    LocalNode::acme(async |node| {
+        let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await;
+        let ts = node.post(&ann, &channel, "vote").await;
+        let named = |name: &str| json!({ "channel": channel, "timestamp": ts, "name": name });
+        let shown = async || node.history(&ann, &channel).await[0].clone();
+        let poll = ["one", "two", "three", "four"];
+        for name in poll {
+            node.ok(&ann, "reactions.add", named(name)).await;
+        }
+
+        node.ok(&bob, "reactions.add", named("one")).await;
+        node.ok(&ann, "reactions.remove", named("one")).await;
+        node.ok(&ann, "chat.update", json!({ "channel": channel, "ts": ts, "text": "vote now" })).await;
+        assert_eq!(column(&shown().await["reactions"], "name"), poll);
+        assert_eq!(shown().await.get("has_removed_reactions"), None);
+
+        node.ok(&ann, "reactions.remove", named("two")).await;
+        assert_eq!(shown().await["has_removed_reactions"], true);
+        node.ok(&bob, "reactions.add", named("two")).await;
+        assert_eq!(column(&shown().await["reactions"], "name"), poll);
     });
 }
 

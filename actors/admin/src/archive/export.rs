@@ -146,7 +146,7 @@ pub(super) async fn history(context: &Context, args: &commands::History) -> Resu
         let current = context.public_url(&workspace).message(row);
         let mut shape =
             message::archived(row, shaped::message_as(form, &workspace, channel.as_str(), &current));
-        if let Some(reactions) = shaped::reactions(&reactions, row.us) {
+        if let Some(reactions) = shaped::reactions_of(&reactions, row) {
             shape.insert("reactions".into(), reactions);
         }
         if row.reply_count > 0 {

@@ -19,7 +19,7 @@ use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::{File, MessageKind, Posted, Reacted};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of commands that one import has in flight.
 const IN_FLIGHT_MAX: usize = 512;
@@ -206,7 +206,8 @@ pub(super) async fn import_reactions(
     let mut counts = ImportCounts::default();
     let local = LocalChanges::read(context, &log).await?;
     let mut user_lookup = UserLookup::new(context, &workspace, &args.pending_users);
-    let mut commands = Vec::new();
+    // Concurrent commands may overtake each other, so each message's emoji get their order from these rounds.
+    let mut rounds: BTreeMap<usize, Vec<Command>> = BTreeMap::new();
     for message in items(&args.messages) {
         let Some(target_us) = time(&message["ts"]) else {
             counts.skip(code::BAD_TIMESTAMP);
@@ -214,8 +215,11 @@ pub(super) async fn import_reactions(
         };
         // Do not restore reactions that users have removed since the import.
         let is_in_use = local.may_concern(target_us);
+        let mut places = BTreeMap::new();
         for reaction in items(&message["reactions"]) {
             let name = names::fold(reaction["name"].as_str().unwrap_or_default().trim().trim_matches(':'));
+            let next_place = places.len();
+            let place = *places.entry(name.clone()).or_insert(next_place);
             for user in items(&reaction["users"]) {
                 let Some(by) = user_lookup.find(user.as_str().unwrap_or_default()).await? else {
                     counts.skip(code::USER_NOT_FOUND);
@@ -225,7 +229,7 @@ pub(super) async fn import_reactions(
                     counts.skip(code::INVALID_NAME);
                 } else if mode == Mode::Write && !is_in_use {
                     let what = Body::Reacted(Reacted { target_us, name: name.clone() });
-                    commands.push(import_command(Some(by), 0, 0, what));
+                    rounds.entry(place).or_default().push(import_command(Some(by), 0, 0, what));
                 } else if context.store.reaction(&log, target_us, &name, &by).await? {
                     counts.known += 1;
                 } else if is_in_use && context.store.message(&log, target_us).await?.is_some() {
@@ -238,11 +242,13 @@ pub(super) async fn import_reactions(
             }
         }
     }
-    let mut answers = stream::iter(commands)
-        .map(|command| super::execute_with_retry(context, &log, command))
-        .buffered(IN_FLIGHT_MAX);
-    while let Some(answer) = answers.next().await {
-        counts.record(answer)?;
+    for commands in rounds.into_values() {
+        let mut answers = stream::iter(commands)
+            .map(|command| super::execute_with_retry(context, &log, command))
+            .buffered(IN_FLIGHT_MAX);
+        while let Some(answer) = answers.next().await {
+            counts.record(answer)?;
+        }
     }
     if mode == Mode::Write && counts.new > 0 {
         local.record(context, &log).await?;

@@ -63,14 +63,27 @@ pub fn message_as(form: StoredJson, workspace: &WorkspaceId, channel: &str, row:
 /// Renders one message's reactions by name, each with its users in the order in which they reacted. Returns `None` if
 /// there are none.
 pub fn reactions(counts: &[ReactionCount], us: Micros) -> Option<Value> {
-    let of_message = counts.iter().filter(|count| count.us == us);
-    let rendered: Vec<Value> = of_message
-        .map(|count| {
-            let users: Vec<&str> = count.users.iter().map(proto::id::UserId::as_str).collect();
-            json!({ "name": count.name, "users": users, "count": count.count })
-        })
-        .collect();
-    (!rendered.is_empty()).then_some(Value::Array(rendered))
+    reactions_in_order(counts, us, &[])
+}
+
+/// Like [`reactions`], in the order of their first use. One that was removed and added again has its old place.
+#[doc(hidden)]
+pub fn reactions_of(counts: &[ReactionCount], row: &MessageRow) -> Option<Value> {
+    reactions_in_order(counts, row.us, &row.emoji)
+}
+
+fn reactions_in_order(counts: &[ReactionCount], us: Micros, names: &[String]) -> Option<Value> {
+    let mut of_message: Vec<&ReactionCount> = counts.iter().filter(|count| count.us == us).collect();
+    if of_message.is_empty() {
+        return None;
+    }
+
+    of_message.sort_by_key(|count| names.iter().position(|name| *name == count.name).unwrap_or(names.len()));
+    let rendered = of_message.into_iter().map(|count| {
+        let users: Vec<&str> = count.users.iter().map(proto::id::UserId::as_str).collect();
+        json!({ "name": count.name, "users": users, "count": count.count })
+    });
+    Some(rendered.collect())
 }
 
 /// Renders a message's content: text, structured parts and bot identity.

@@ -159,6 +159,8 @@ pub(in crate::archive) struct Reaction {
     pub(super) user: String,
     #[serde(deserialize_with = "name")]
     pub(super) emoji_name: String,
+    #[serde(deserialize_with = "number")]
+    pub(super) create_at: u64,
 }
 
 #[derive(Default, Serialize, Deserialize)]

@@ -203,9 +203,12 @@ impl Names {
     }
 
     fn reactions(&self, post: &Post) -> Option<Value> {
+        let mut oldest_first: Vec<_> = post.reactions.iter().collect();
+        oldest_first.sort_by_key(|reaction| reaction.create_at);
+
         let mut seen = BTreeSet::new();
         let distinct =
-            post.reactions.iter().filter(|reaction| seen.insert((&reaction.user, &reaction.emoji_name)));
+            oldest_first.into_iter().filter(|reaction| seen.insert((&reaction.user, &reaction.emoji_name)));
         let all: Vec<Value> = distinct
             .map(|reaction| json!({ "name": emoji_name(&reaction.emoji_name), "users": [self.user(&reaction.user)] }))
             .collect();
