@@ -113,7 +113,17 @@ fn url_at<'a>(text: &'a str, prefixes: &[&str], open_marks: &[char]) -> Option<&
         _ => ends_url(c),
     });
     let url = &text[..end.map_or(text.len(), |(at, _)| at)];
+    let url = &url[..words_after_host(&url[scheme.len()..]).map_or(url.len(), |at| scheme.len() + at)];
     Some(url.trim_end_matches(|c| ".,;:!?'".contains(c) || open_marks.contains(&c)))
+}
+
+/// Returns where Japanese, Korean or Chinese words follow a host's last label or port, as in `a.exampleを見て`.
+fn words_after_host(address: &str) -> Option<usize> {
+    let host = address.split(['/', '?', '#']).next()?;
+    let at = host.find(|c| matches!(c, '\u{3040}'..='\u{9fff}' | '\u{ac00}'..='\u{d7a3}'))?;
+    let (name, words) = host.split_at(at);
+    let is_complete = name.contains(['.', ':']) && name.ends_with(|c: char| c.is_ascii_alphanumeric());
+    (is_complete && !words.trim_end_matches('.').contains('.')).then_some(at)
 }
 
 fn ends_url(c: char) -> bool {
@@ -140,6 +150,11 @@ mod tests {
             ),
             ("1 < 2 https://a.example > 3", "1 < 2 <https://a.example> > 3"),
             ("&lt;https://a.example&gt;", "&lt;<https://a.example>&gt;"),
+            ("https://a.exampleを見て http://a:80에서.", "<https://a.example>を見て <http://a:80>에서."),
+            (
+                "https://www.a茶.example/C言語 https://a.コム",
+                "<https://www.a茶.example/C言語> <https://a.コム>",
+            ),
             ("見てhttps://a.example/茶。次", "見て<https://a.example/茶>。次"),
         ] {
             assert_eq!(linked(sent, 100), stored);
