@@ -75,7 +75,8 @@ pub async fn add(call: &Call) -> ApiResult {
     create_conversation::open_direct(&call.context, &call.me.login, &[]).await?;
     let channel = target.as_ref().map(ToString::to_string).unwrap_or_default();
     let id = format!("Rm{}", &call.context.mint('0')[1..]);
-    let reminder = Reminder { channel, ..reminder };
+    let language = call.context.language((call.workspace(), call.user())).await.tag().to_owned();
+    let reminder = Reminder { channel, language, ..reminder };
     let creator = call.user().to_string();
     let announcement = format!("set up a reminder to “{}” in this channel.", reminder.text);
     let stored = items::put_timed(call, user_log(call), id.clone(), What::Reminder(reminder)).await?;

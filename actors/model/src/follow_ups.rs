@@ -3,6 +3,7 @@
 
 use crate::command::{Command, Operation};
 use crate::item_table::PutCondition;
+use crate::language::Language;
 use crate::message_text::Mentions;
 use crate::{privacy, unread};
 use actors_store::LogId;
@@ -122,16 +123,19 @@ fn fell_due(log: &LogId, user: &UserId, event: &Event, fell: &FellDue) -> Option
             let command = post_command(log, event, content.clone()?, (*thread_us, *reply_broadcast));
             post_as_user(log, user, channel, command)
         }
-        What::Reminder(Reminder { text, channel, .. }) if !channel.is_empty() => {
-            let content = Content { text: format!("Reminder: {text}"), ..Content::default() };
-            post_as_user(log, user, channel, post_command(log, event, content, (0, false)))
+        What::Reminder(reminder) if !reminder.channel.is_empty() => {
+            let content = Content { text: reminder_text(reminder), ..Content::default() };
+            post_as_user(log, user, &reminder.channel, post_command(log, event, content, (0, false)))
         }
-        What::Reminder(reminder) => {
-            Some(notify_user(log, user, event, format!("Reminder: {}", reminder.text)))
-        }
+        What::Reminder(reminder) => Some(notify_user(log, user, event, reminder_text(reminder))),
         What::Snooze(_) => Some(mirror_snooze(log, user, event, drop_snooze(user))),
         _ => None,
     }
+}
+
+fn reminder_text(reminder: &Reminder) -> String {
+    let language = Language::named(&reminder.language).unwrap_or_default();
+    language.fill("Reminder: {text}", &[("text", &reminder.text)])
 }
 
 /// Returns the due time of the timer that an event fires, and an id that is the same in every region that fires it.

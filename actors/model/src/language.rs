@@ -3,6 +3,7 @@
 //! A text's key is its English form, so a text without a translation stays English. Each other language has a
 //! catalogue in `actors/model/locales`, which is built into the binary and parsed at its first use.
 
+mod errors;
 #[cfg(test)]
 mod tests;
 
@@ -70,16 +71,22 @@ impl Language {
 
     /// Returns the language with the highest weight in an `Accept-Language` header (RFC 9110), or else English.
     pub fn accepted(header: &str) -> Self {
-        let mut best = (Self::English, 0.0);
-        for entry in header.split(',').take(ACCEPTED_MAX) {
-            let (tag, weight) = entry.split_once(';').unwrap_or((entry, "q=1"));
-            let weight = weight.trim().strip_prefix(['q', 'Q']).and_then(|rest| rest.strip_prefix('='));
-            let weight: f32 = weight.and_then(|weight| weight.parse().ok()).unwrap_or(0.0);
-            if let Some(language) = Self::named(tag.trim()).filter(|_| weight > best.1) {
-                best = (language, weight);
+        let mut entries: Vec<(&str, f32)> = header.split(',').take(ACCEPTED_MAX).map(weighted).collect();
+        entries.retain(|(_, weight)| *weight > 0.0);
+        entries.sort_by(|a, b| b.1.total_cmp(&a.1));
+
+        let mut reads_traditional = false;
+        for (tag, _) in entries {
+            // Chrome adds a bare `zh` after `zh-TW`. That is no request for Simplified Chinese.
+            if reads_traditional && tag.eq_ignore_ascii_case("zh") {
+                continue;
             }
+            if let Some(language) = Self::named(tag) {
+                return language;
+            }
+            reads_traditional |= tag.get(..3).is_some_and(|start| start.eq_ignore_ascii_case("zh-"));
         }
-        best.0
+        Self::English
     }
 
     /// Returns the tag for HTML's `lang`, which also names the catalogue.
@@ -147,6 +154,10 @@ impl Language {
 
     /// Returns the catalogue's texts by their English form.
     fn texts(self) -> &'static Value {
+        &self.catalogue()["texts"]
+    }
+
+    fn catalogue(self) -> &'static Value {
         static PARSED: [OnceLock<Value>; Language::ALL.len()] =
             [const { OnceLock::new() }; Language::ALL.len()];
         let source = match self {
@@ -158,8 +169,15 @@ impl Language {
             Self::Japanese => include_str!("../locales/ja.json"),
             Self::Chinese => include_str!("../locales/zh-CN.json"),
         };
-        &PARSED[self as usize].get_or_init(|| serde_json::from_str(source).unwrap_or_default())["texts"]
+        PARSED[self as usize].get_or_init(|| serde_json::from_str(source).unwrap_or_default())
     }
+}
+
+/// Splits an entry of `Accept-Language` into its tag and its weight. A malformed weight is 0.
+fn weighted(entry: &str) -> (&str, f32) {
+    let (tag, weight) = entry.split_once(';').unwrap_or((entry, "q=1"));
+    let weight = weight.trim().strip_prefix(['q', 'Q']).and_then(|rest| rest.strip_prefix('='));
+    (tag.trim(), weight.and_then(|weight| weight.parse().ok()).unwrap_or(0.0))
 }
 
 /// Replaces the placeholders in one pass, so that braces in a value stay as they are.

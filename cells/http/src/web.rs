@@ -147,7 +147,7 @@ async fn administer(
     Ok((object(result), CookieChange::Keep))
 }
 
-/// Returns the sentence about a failure. One that names a value is not in the catalogues, except the time to wait.
+/// Returns the sentence about a failure.
 fn explanation(language: Language, failure: &Failure) -> String {
     match failure.detail.get("message").and_then(|message| message.as_str()) {
         None => language.text(actors_accounts::message(&failure.code)).to_owned(),
@@ -156,7 +156,7 @@ fn explanation(language: Language, failure: &Failure) -> String {
             language
                 .fill("There were too many attempts. Try again in {minutes} min.", &[("minutes", &minutes)])
         }
-        Some(message) => language.text(message).to_owned(),
+        Some(message) => language.error(message),
     }
 }
 

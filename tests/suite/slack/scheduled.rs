@@ -164,6 +164,17 @@ fn scheduled_messages_are_filtered_paginated_and_limited() {
 }
 
 #[test]
+fn a_reminder_is_in_the_language_of_its_author() {
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
+        node.ok(&ann, "users.prefs.set", json!({ "name": "locale", "value": "de-DE" })).await;
+        let mut rtm = node.rtm(&ann).await;
+        node.ok(&ann, "reminders.add", json!({ "text": "Tee {text}", "time": 1 })).await;
+        assert_eq!(rtm.until("message").await["text"], "Erinnerung: Tee {text}");
+    });
+}
+
+#[test]
 fn reminder_is_posted_to_the_users_own_direct_conversation() {
     LocalNode::acme(async |node| {
         let ann = node.person("ann").await;

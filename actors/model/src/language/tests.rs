@@ -7,7 +7,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The folders whose code writes to people, relative to this crate.
-const SOURCES: [&str; 4] = ["../accounts/src", "../notifications/src", "../sso/src", "../../cells/http/src"];
+const SOURCES: [&str; 5] =
+    ["src/follow_ups.rs", "../accounts/src", "../notifications/src", "../sso/src", "../../cells/http/src"];
+/// Those whose errors the administration pages show.
+const ERROR_SOURCES: [&str; 4] = ["../accounts/src", "../admin/src", "../apps/src", "../sso/src"];
 /// Each plural category of a count below this needs a form. The `many` of round millions may be left to `other`.
 const COUNTS_CHECKED: u64 = 1000;
 const DAYS: [&str; 2] = ["a day", "{count} days"];
@@ -70,6 +73,45 @@ fn no_text_is_unused() {
 }
 
 #[test]
+fn each_error_is_in_the_code_and_in_every_catalogue() {
+    let top = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let code: String = ERROR_SOURCES.iter().map(|folder| code_in(&top.join(folder))).collect();
+    let errors = |language: Language| language.catalogue()["errors"].as_object().unwrap();
+    for format in errors(German).keys() {
+        assert!(code.contains(&format!("\"{format}\"")), "no code has the error {format:?}");
+    }
+    for language in Language::ALL.into_iter().filter(|language| *language != English) {
+        assert!(errors(language).keys().eq(errors(German).keys()), "{language:?}");
+        for (format, text) in errors(language) {
+            assert!(
+                placeholders(text.as_str().unwrap()).is_subset(&placeholders(format)),
+                "{language:?}: {text}"
+            );
+            assert_eq!(language.error(format), *text, "{language:?} takes this for another error");
+        }
+    }
+}
+
+#[test]
+fn an_error_keeps_its_values_and_its_cause_is_translated() {
+    for (english, german) in [
+        (
+            "the workspace has 5000 emoji; remove one first",
+            "Der Workspace hat 5000 Emojis. Entferne zuerst eines.",
+        ),
+        (
+            "A bind password needs a bind DN. Nothing was changed.",
+            "Ein Bind-Passwort braucht einen Bind-DN. Es wurde nichts geändert.",
+        ),
+        ("{why} broke. Nothing was changed.", "{why} broke. Es wurde nichts geändert."),
+        ("the workspace has burnt down", "the workspace has burnt down"),
+    ] {
+        assert_eq!(German.error(english), german);
+        assert_eq!(English.error(english), english);
+    }
+}
+
+#[test]
 fn plural_categories_follow_cldr() {
     let categories =
         |language: Language| [0, 1, 2, 1_000_000].map(|count| language.category(count)).join(" ");
@@ -109,6 +151,9 @@ fn the_best_accepted_language_is_chosen() {
         ("fr;q=0, es;q=x, de;q=NaN", English),
         ("zh", Chinese),
         ("zh-Hans-HK", Chinese),
+        ("zh-TW,zh;q=0.9,en-US;q=0.8,en;q=0.7", English),
+        ("zh;q=0.9, zh-HK, ja;q=0.5", Japanese),
+        ("zh-TW,zh-CN;q=0.9,zh;q=0.8", Chinese),
         ("zh-TW, zh-Hant, es-419;q=0.1", Spanish),
     ] {
         assert_eq!(Language::accepted(header), expected, "{header}");

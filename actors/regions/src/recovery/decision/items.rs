@@ -123,6 +123,7 @@ fn of_reminder(reminder: &v1::Reminder) -> BelongsTo<'_> {
         first_local: _,
         every_days: _,
         every_months: _,
+        language: _,
     } = reminder;
     BelongsTo::Conversation(channel)
 }
