@@ -1,5 +1,6 @@
 //! The commands that create, rename, deactivate, list and describe users and bots.
 
+mod activity;
 pub(crate) mod sessions;
 
 use crate::channels::kind;
@@ -139,6 +140,9 @@ arguments! {
         /// List only the users in this state.
         #[arg(long, value_parser = STATES)]
         state: Option<String>,
+        /// Give an administrator the time of each user's last activity.
+        #[arg(skip)]
+        activity: Option<bool>,
         /// Maximum number of rows in a page.
         #[arg(skip)]
         limit: Option<u64>,
@@ -244,8 +248,17 @@ impl List {
         };
         let read = |after| manager.context.store.users(&manager.workspace, after, PAGE_ROWS);
         let (found, next) = page::scan(read, page::after(self.after)?, self.limit, is_wanted).await?;
-        let rows = found.into_iter().map(|(id, row)| Listed::for_manager(manager, &id, row));
-        Ok(Page::until("users", rows.collect(), next))
+
+        let mut rows: Vec<_> =
+            found.iter().map(|(id, row)| Listed::for_manager(manager, id, row.clone())).collect();
+        if self.activity == Some(true) && manager.admin.is_some() {
+            let users = found.into_iter().map(|(id, _)| id).collect();
+            let times = activity::last_of_each(manager.context, &manager.workspace, users).await?;
+            for (details, us) in rows.iter_mut().filter_map(|row| row.details.as_mut()).zip(times) {
+                details.last_active_us = Some(us);
+            }
+        }
+        Ok(Page::until("users", rows, next))
     }
 }
 
@@ -266,6 +279,9 @@ pub(crate) struct Listed {
 struct Details {
     display_name: String,
     erased: bool,
+    /// Only on request. 0 means that no activity is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_active_us: Option<u64>,
 }
 
 fn role(row: &UserRow) -> &'static str {
@@ -290,8 +306,11 @@ impl Listed {
     }
 
     pub(crate) fn for_manager(manager: &Manager<'_>, id: &UserId, row: UserRow) -> Self {
-        let details =
-            manager.admin.map(|_| Details { display_name: row.display_name.clone(), erased: row.erased });
+        let details = manager.admin.map(|_| Details {
+            display_name: row.display_name.clone(),
+            erased: row.erased,
+            last_active_us: None,
+        });
         match details {
             Some(_) => Self { details, role: role(&row), ..Self::of(id, row) },
             None => Self::of(id, row),

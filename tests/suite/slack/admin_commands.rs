@@ -65,6 +65,31 @@ impl<'a> Caller<'a> {
 }
 
 #[test]
+fn only_what_a_person_did_counts_as_their_last_activity() {
+    LocalNode::acme(async |node| {
+        let admin = Caller::new(node, "acme", "admin").await;
+        let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await;
+        let last_active = async |name: &str| {
+            let listed = admin.ok("user.list", json!({ "query": name, "activity": true })).await;
+            listed["users"][0]["last_active_us"].as_u64().unwrap()
+        };
+        let mention = format!("<@{}>", bob.id);
+        let ts = node.post(&ann, &channel, &mention).await;
+        assert_eq!(last_active("bob").await, 0);
+
+        node.ok(&bob, "conversations.mark", json!({ "channel": channel, "ts": ts })).await;
+        let read_us = last_active("bob").await;
+        assert!(read_us > 0);
+
+        for _ in 0..40 {
+            node.post(&ann, &channel, &mention).await;
+        }
+        assert_eq!(last_active("bob").await, read_us);
+        assert_eq!(admin.ok("user.list", json!({})).await["users"][0].get("last_active_us"), None);
+    });
+}
+
+#[test]
 fn an_administrator_manages_people_but_no_owner_and_gets_no_token_of_theirs() {
     LocalNode::acme(async |node| {
         let owner = Caller::new(node, "acme", "owner").await;

@@ -12,7 +12,7 @@ use proto::v1::item_row::What;
 use serde::Serialize;
 
 /// A session's item has this prefix and the hash of its token as its id.
-const ITEM_PREFIX: &str = "session:";
+pub(super) const ITEM_PREFIX: &str = "session:";
 /// A session's id is the number in the first digits of that hash. JavaScript holds 52 bits exactly.
 const ID_DIGITS: usize = 13;
 /// Number of users whose sessions are in one page.
