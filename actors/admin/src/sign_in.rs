@@ -114,14 +114,22 @@ struct Link {
 }
 
 /// Returns a link for the administrator of the initial workspace, or `None` if that user has a password or a session,
-/// or is deactivated.
+/// is deactivated, or has another name.
 #[cluster::boxed]
 pub async fn first_link(context: &Context) -> Result<Option<String>, AdminError> {
-    let workspace = find::workspace(context, NAME).await?;
-    let user = find::user(context, &workspace, ADMIN).await?;
+    let found = async {
+        let workspace = find::workspace(context, NAME).await?;
+        Ok((find::user(context, &workspace, ADMIN).await?, workspace))
+    };
+    let (user, workspace) = match found.await {
+        Err(AdminError::NotFound { .. }) => return Ok(None),
+        found => found?,
+    };
+
     let unavailable = |failure: Failure| Refusal::Unavailable(failure.to_string());
-    let needs_no_link = context.store.user(&workspace, &user).await?.is_none_or(|row| row.deactivated)
-        || passwords::exists(context, &workspace, &user).await.map_err(unavailable)?
-        || sessions::exists(context, &workspace, &user).await.map_err(unavailable)?;
+    let needs_no_link =
+        context.store.user(&workspace, &user).await?.is_none_or(|row| row.deactivated || !row.admin)
+            || passwords::exists(context, &workspace, &user).await.map_err(unavailable)?
+            || sessions::exists(context, &workspace, &user).await.map_err(unavailable)?;
     if needs_no_link { Ok(None) } else { Ok(Some(links::create(context, &workspace, &user).await?)) }
 }
