@@ -37,6 +37,28 @@ function emoji() {
   return JSON.stringify(categories);
 }
 
+/** CLDR's locale for each language that has a catalogue. */
+const CLDR_LOCALES = { de: "de", es: "es", fr: "fr", ja: "ja", "pt-BR": "pt", "zh-CN": "zh" };
+
+/**
+ * Returns a file for each language, with the name and the search words of each emoji.
+ * @param {string} standard the result of `emoji`
+ * @returns {[string, string][]}
+ */
+function emojiNames(standard) {
+  const chars = Object.values(JSON.parse(standard)).flatMap((entries) => entries.map(([char]) => char));
+  const read = (path) => JSON.parse(readFileSync(`node_modules/cldr-annotations-full/${path}`, "utf8"));
+
+  return Object.entries(CLDR_LOCALES).map(([language, locale]) => {
+    const { annotations } = read(`annotations/${locale}/annotations.json`).annotations;
+    const names = chars.flatMap((char) => {
+      const { tts: [name] = [], default: words = [] } = annotations[char.replaceAll("\ufe0f", "")] ?? {};
+      return name ? [[char, [name, words.join(" ")]]] : [];
+    });
+    return [`locale-${language}-emoji.json`, JSON.stringify(Object.fromEntries(names))];
+  });
+}
+
 /** Returns the licence notices of the packages that have code or data in the bundle. */
 function licenses(inputs) {
   const folder = /node_modules\/((?:.*node_modules\/)?(?:@[^/]+\/)?[^/]+)/;
@@ -47,7 +69,8 @@ function licenses(inputs) {
     const innermost = name.split("node_modules/").at(-1);
     return `==== ${innermost} ====\n\n${readFileSync(`node_modules/${name}/${file}`, "utf8").trim()}\n`;
   };
-  return [...new Set([...names, "emoji-datasource", "gemoji", "pdfjs-dist"].map(notice))].sort().join("\n");
+  const data = ["cldr-annotations-full", "emoji-datasource", "gemoji", "pdfjs-dist"];
+  return [...new Set([...names, ...data].map(notice))].sort().join("\n");
 }
 
 const readPdfjs = (path) => readFileSync(`node_modules/pdfjs-dist/${path}`, "utf8");
@@ -141,6 +164,7 @@ async function bundle() {
     ...readdirSync("client/static").map((name) => [name, readFileSync(`client/static/${name}`)]),
     ["console.html", readFileSync("console/console.html", "utf8")],
     ["emoji.json", emoji()],
+    ...emojiNames(emoji()),
     ["licenses.txt", licenses(Object.keys({ ...client.inputs, ...metafile.inputs }))],
   ]);
   return files.set("worker.js", await serviceWorker(files));

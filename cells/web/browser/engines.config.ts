@@ -1,4 +1,4 @@
-// Runs the tour of WebKit and Firefox, both at once.
+// Runs the tours of WebKit and Firefox, both at once.
 
 import { defineConfig } from "@playwright/test";
 import base from "../playwright.config";

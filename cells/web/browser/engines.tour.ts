@@ -1,18 +1,9 @@
 // A short visit in the other browser engines. They differ in scrolling, focus, editing and history.
 
-import { BACKSPACE, Driver, ENTER, ESCAPE } from "../testing/webdriver";
-import { test as base, expect, team } from "./fixtures";
+import { BACKSPACE, type Driver, ENTER, ESCAPE } from "../testing/webdriver";
+import { BOX, ENGINES, open, signIn, test } from "./engines";
+import { expect, team } from "./fixtures";
 
-const test = base.extend<{ driver: Driver }>({
-  // biome-ignore lint/correctness/noEmptyPattern: Playwright reads a fixture's dependencies from this pattern.
-  driver: async ({}, use) => {
-    const driver = new Driver();
-    await use(driver);
-    await driver.stop();
-  },
-});
-
-const BOX = ".composer [contenteditable=true]";
 const LAST = "main > .pane .row:last-child article";
 
 async function expectAtEnd(driver: Driver, text: string | RegExp): Promise<void> {
@@ -22,13 +13,6 @@ async function expectAtEnd(driver: Driver, text: string | RegExp): Promise<void>
     return list.scrollHeight - list.clientHeight - list.scrollTop;
   };
   await expect.poll(() => driver.evaluate(gap)).toBeLessThanOrEqual(1);
-}
-
-/** Runs in the page. */
-function recordErrors(): void {
-  // An event without `error` is no exception: the browser has put off a ResizeObserver's call to the next frame.
-  addEventListener("error", ({ error }) => error && sessionStorage.setItem("error", String(error)));
-  addEventListener("unhandledrejection", ({ reason }) => sessionStorage.setItem("error", String(reason)));
 }
 
 async function visitThreadAndDialog(driver: Driver): Promise<void> {
@@ -51,25 +35,19 @@ async function visitThreadAndDialog(driver: Driver): Promise<void> {
   }
 }
 
-for (const engine of ["WebKit", "Firefox"] as const) {
+for (const engine of ENGINES) {
   test(`a person signs in, reads, writes and goes offline in ${engine}`, async ({ server, driver, link }) => {
     const [{ ada, bob, channel, path }] = await Promise.all([team(server), driver.start(engine)]);
     for (let line = 1; line <= 40; line++) await server.post(line % 4 === 1 ? bob : ada, channel, `line ${line}`);
     const other = await server.channel(`other-${engine.toLowerCase()}`, ada);
-    const open = async (to: string): Promise<void> => {
-      await driver.command("url", { url: link.url + to });
-      await driver.evaluate(recordErrors);
-    };
-    await open(new URL(await server.admin("user", "link", ada.name)).pathname);
-    await driver.click("button.primary");
-    await expect.poll(() => driver.texts("button")).toContain("Not now");
+    await signIn(driver, link.url, server, ada);
 
     // The second load starts from the offline copy.
     for (const [last, next] of [
       ["line 40", "news"],
       ["news", "more news"],
     ] as const) {
-      await open(path);
+      await open(driver, link.url + path);
       await driver.find(BOX);
       await expectAtEnd(driver, last);
       await server.post(bob, channel, next);
@@ -100,7 +78,7 @@ for (const engine of ["WebKit", "Firefox"] as const) {
     await driver.find("article.pending");
     await driver.command("url", { url: "about:blank" });
     link.restore();
-    await open(path);
+    await open(driver, link.url + path);
     await expectAtEnd(driver, /one\s*two\s*three/);
     expect((await server.texts(bob, channel)).slice(-4)).toEqual(["hello", "echo", "meanwhile", "one\ntwo\nthree"]);
     expect(await driver.evaluate(() => sessionStorage.getItem("error"))).toBeNull();

@@ -1,5 +1,5 @@
 import { inspect } from "./accessibility";
-import { button, expect, team, test } from "./fixtures";
+import { button, composer, expect, message, team, test } from "./fixtures";
 
 test("each device reports its time zone once, and a manual choice stays", async ({ server, visit }) => {
   const { ada, path } = await team(server);
@@ -34,4 +34,31 @@ test("each device reports its time zone once, and a manual choice stays", async 
   await onLaptop.selectOption("");
   await expect(atDesk.locator(":checked")).toHaveText("Automatic (Asia/Tokyo)");
   expect(writes).toHaveLength(2);
+});
+
+test("an open tab follows midnight and the device's new zone", async ({ server, visit }) => {
+  const { ada, bob, channel, path } = await team(server);
+  const ts = await server.post(bob, channel, "before");
+  const page = await visit(path, { as: ada, timezoneId: undefined });
+  const devtools = await page.context().newCDPSession(page);
+  const time = message(page, "before").locator(".time");
+  for (const timeZone of ["Asia/Kolkata", "America/Sao_Paulo"]) {
+    await devtools.send("Emulation.setTimezoneOverride", { timezoneId: timeZone });
+    const expected = new Date(Number(ts) * 1000).toLocaleTimeString("en-US", { timeZone, timeStyle: "short" });
+    await expect(time).toHaveText(expected);
+  }
+  await expect
+    .poll(async () => (await server.api(ada, "users.info", { user: ada.id })).user.tz)
+    .toBe("America/Sao_Paulo");
+
+  await composer(page).fill("good morning");
+  await button(page, "Schedule for later").click();
+  await page.getByRole("menuitem", { name: /^Tomorrow at 9:00/ }).click();
+  const scheduled = async () => (await server.api(ada, "chat.scheduledMessages.list")).scheduled_messages[0]?.post_at;
+  await expect.poll(async () => new Date((await scheduled()) * 1000).getUTCHours()).toBe(12);
+
+  await page.clock.setFixedTime(Number(ts) * 1000);
+  await expect(page.locator(".divider.day").last()).toHaveText("Today");
+  await page.clock.setFixedTime(Number(ts) * 1000 + 86_400_000);
+  await expect(page.locator(".divider.day").last()).toHaveText("Yesterday");
 });

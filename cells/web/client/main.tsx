@@ -5,6 +5,7 @@ import { AcceptInvitation, LinkSignIn, PasswordSignIn, VerifyEmail } from "./scr
 import { SsoReturn } from "./screens/SingleSignOn";
 import { Workspace } from "./screens/Workspace";
 import { signedInWorkspaces } from "./screens/WorkspaceMenu";
+import { followClock } from "./state/clock";
 import { copiedWorkspaces, forgetCopy } from "./state/copies";
 import { leavesForLink } from "./state/elsewhere";
 import { RequestError, retrying, web } from "./state/http";
@@ -68,6 +69,7 @@ async function openWorkspace(): Promise<void> {
     if (await leavesForLink()) return;
     startRouter();
     trackAttention();
+    followClock();
     display(<Workspace />);
     keepInstalled();
     watchOtherWorkspaces();

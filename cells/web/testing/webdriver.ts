@@ -13,6 +13,7 @@ const COMMAND_TIMEOUT_MS = 60_000;
 const ELEMENT_TIMEOUT_MS = 15_000;
 /** An element that keeps its place for this many frames has stopped moving. */
 const STILL_FRAMES = 3;
+export const CONTROL = "\uE009";
 export const [BACKSPACE, ENTER, ESCAPE] = ["\uE003", "\uE007", "\uE00C"];
 
 const FIREFOX_PREFERENCES = {
@@ -170,6 +171,15 @@ export class Driver {
     await this.evaluate(recordMiss, selector);
     await this.hover(selector, { type: "pointerDown", button: 0 }, { type: "pointerUp", button: 0 });
     expect(await this.evaluate(() => sessionStorage.getItem("miss")), `the click on ${selector}`).toBeNull();
+  }
+
+  /** Keeps a modifier pressed during other steps. */
+  async holding(value: string, steps: () => Promise<void>): Promise<void> {
+    const act = (type: string) =>
+      this.command("actions", { actions: [{ type: "key", id: "keyboard", actions: [{ type, value }] }] });
+    await act("keyDown");
+    await steps();
+    await act("keyUp");
   }
 
   /** Presses keys, wherever the focus is. */

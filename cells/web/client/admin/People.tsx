@@ -1,28 +1,32 @@
-// The workspace's people: roles, names, sign-in and deactivation.
+// The list of the workspace's people.
 
-import { Crown, Info, LogOut, Mail, Pencil, Shield, ShieldOff, Trash, UserCheck, UserPlus, UserX } from "lucide";
+import { UserPlus } from "lucide";
+import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { Avatar } from "../messages/Avatar";
 import { Invitations } from "../screens/Invitations";
 import { client } from "../state/connection";
 import { myId } from "../state/http";
 import { isOwner } from "../state/rights";
-import { withoutBidiControls } from "../state/users";
-import { Button, Field } from "../ui/controls";
+import { isNarrow } from "../state/router";
+import { Button } from "../ui/controls";
+import { dayName } from "../ui/format";
 import { t, tn } from "../ui/i18n";
-import { Dialog, show } from "../ui/overlay";
-import { admin, useAdmin, useList } from "./commands";
-import { DeletionDialog } from "./deletion";
-import { ask, Badge, Facts, Named, Section, SelectField, Toggle } from "./parts";
-import { type Actions, sortedBy, Table } from "./Table";
+import { show } from "../ui/overlay";
+import { useLoaded } from "../ui/states";
+import { readList, useList } from "./commands";
+import { Badge, Named, Section, SelectField } from "./parts";
+import { nameOf, type Person, ROLES } from "./person";
+import { actionsFor } from "./personActions";
+import { SelectedPeople } from "./SelectedPeople";
+import { type Order, type Selection, sortedBy, Table } from "./Table";
 
 const ARRIVALS_PAUSE_MS = 500;
-const ROLES = {
-  owner: { label: t("Owner"), hint: t("Also manages other owners, sign-in rules, retention and erasure.") },
-  admin: { label: t("Administrator"), hint: t("Manages people, channels, apps and permissions, and moderates.") },
-  member: { label: t("Member"), hint: t("Finds and joins public channels.") },
-  guest: { label: t("Guest"), hint: t("Sees only the conversations to which they are added.") },
-};
+const LISTING = { role: "person", limit: 250 };
+/** Activity takes reads for each person. In a larger workspace, it is loaded only for sorting. */
+const ACTIVITY_PEOPLE_MAX = 1000;
+const NAME = t("Name");
+const LAST_ACTIVE = t("Last active");
 const ROLE_FILTERS = {
   "": t("All roles"),
   owner: t("Owners"),
@@ -32,168 +36,8 @@ const ROLE_FILTERS = {
 };
 const STATE_FILTERS = { "": t("Any status"), active: t("Active"), deactivated: t("Deactivated") };
 
-interface Person {
-  id: string;
-  name: string;
-  real_name: string;
-  display_name: string;
-  email: string;
-  role: keyof typeof ROLES;
-  deactivated: boolean;
-  erased?: boolean;
-}
-
-/** Shows a confirmed change without loading the whole list again. */
-type Update = (fields: Partial<Person>) => void;
-
-const nameOf = (person: Person) => withoutBidiControls(person.real_name || person.name);
-
-function changeRole(person: Person, update: Update): void {
-  const offered = Object.entries(ROLES).filter(([role]) => role !== "owner" || isOwner.value);
-  const body = (
-    <fieldset>
-      <legend class="visually-hidden">{t("Role")}</legend>
-      {offered.map(([role, texts]) => {
-        const isCurrent = role === person.role;
-        return (
-          <Toggle
-            key={role}
-            type="radio"
-            name="role"
-            value={role}
-            defaultChecked={isCurrent}
-            autofocus={isCurrent}
-            {...texts}
-          />
-        );
-      })}
-      {person.id === myId() && (
-        <p class="note">{t("If you lower your own role, you cannot raise it again yourself.")}</p>
-      )}
-    </fieldset>
-  );
-  ask(
-    { title: t("Role of {person}", { person: nameOf(person) }), body, submit: t("Save"), done: t("Role changed") },
-    async ({ role }) => update(await admin<Partial<Person>>("user.role", { user: person.id, role })),
-  );
-}
-
-function rename(person: Person, update: Update): void {
-  const body = (
-    <>
-      <Field label={t("Full name")} name="real_name" defaultValue={person.real_name} required autofocus />
-      <Field label={t("Display name (optional)")} name="display_name" defaultValue={person.display_name} />
-    </>
-  );
-  ask({ title: t("Rename {person}", { person: nameOf(person) }), body, submit: t("Save") }, async (names) => {
-    await admin("user.rename", { user: person.id, ...names });
-    update(names);
-  });
-}
-
-function transfer(person: Person, reload: () => void): void {
-  const body = t("{person} becomes an owner, and you become an administrator. Only an owner can undo this.", {
-    person: nameOf(person),
-  });
-  ask({ title: t("Transfer ownership?"), body, submit: t("Transfer ownership"), look: "danger" }, () =>
-    admin("workspace.transfer", { to: person.id }).then(reload),
-  );
-}
-
-function erase(person: Person, reload: () => void): void {
-  show(
-    <DeletionDialog
-      title={t("Erase {person}", { person: nameOf(person) })}
-      effect={t("Their profile and credentials are removed for good. What you keep is shown as from “Deleted user”.")}
-      verb="user.erase"
-      args={{ user: person.id }}
-      options={{ messages: t("Also delete their messages"), files: t("Also delete their files") }}
-      submit={t("Erase")}
-      onChange={reload}
-    />,
-  );
-}
-
-interface Account {
-  has_password: boolean;
-  two_factor: boolean;
-  sessions: number;
-  mail_to: string;
-  email_verified: boolean;
-}
-
-function SignInDetails({ person }: { person: Person }) {
-  const { value, placeholder } = useAdmin<Account>("user.account", { user: person.id });
-  const facts = value && {
-    [t("User name")]: person.name,
-    [t("Links go to")]: value.mail_to
-      ? `${value.mail_to}${value.email_verified ? "" : ` ${t("(not verified)")}`}`
-      : t("No address"),
-    [t("Password")]: value.has_password ? t("Set") : t("Not set"),
-    [t("Two-factor sign-in")]: value.two_factor ? t("On") : t("Off"),
-    [t("Signed in")]: tn("{count} browser", "{count} browsers", value.sessions),
-  };
-  return <Dialog label={nameOf(person)}>{facts ? <Facts of={facts} /> : placeholder}</Dialog>;
-}
-
-function signInActions(person: Person): Actions {
-  const name = nameOf(person);
-  const confirmed = (label: string, verb: string, body: string, done: string) => ({
-    label,
-    act: () => {
-      const title = t("{action}?", { action: label });
-      return ask({ title, body, submit: label, done }, () => admin(verb, { user: person.id }));
-    },
-  });
-  const link = t("{name} gets a one-time link by email, with which they can sign in and set a new password.", { name });
-  const sessions = t("{name} is signed out of every browser, and can sign in again.", { name });
-  const twoFactor = t(
-    "The authenticator and recovery codes of {name} stop working. Make sure that they asked for this.",
-    { name },
-  );
-  return [
-    { icon: Mail, ...confirmed(t("Send a sign-in link"), "user.send_link", link, t("Link sent")) },
-    { icon: LogOut, ...confirmed(t("End sessions"), "user.end_sessions", sessions, t("Sessions ended")) },
-    {
-      icon: ShieldOff,
-      ...confirmed(t("Reset two-factor"), "user.reset_two_factor", twoFactor, t("Two-factor was reset")),
-    },
-  ];
-}
-
-function setDeactivated(person: Person, deactivated: boolean, update: Update): void {
-  const submit = deactivated ? t("Deactivate") : t("Reactivate");
-  const body = deactivated
-    ? t("They are signed out, and their password and tokens stop working. Their messages and files stay.")
-    : t("They can use the workspace again. Send them a sign-in link afterwards, because their password is gone.");
-  const name = nameOf(person);
-  const title = deactivated ? t("Deactivate {name}?", { name }) : t("Reactivate {name}?", { name });
-  ask({ title, body, submit, look: deactivated ? "danger" : undefined }, async () => {
-    await admin(deactivated ? "user.deactivate" : "user.reactivate", { user: person.id });
-    update({ deactivated });
-  });
-}
-
-function actionsFor(person: Person, update: Update, reload: () => void): Actions {
-  if (person.erased || (person.role === "owner" && !isOwner.value)) return [];
-  const isOther = person.id !== myId();
-  const isBelowOwner = isOwner.value && person.role !== "owner";
-  const erasure = isBelowOwner && { label: t("Erase"), icon: Trash, isDanger: true, act: () => erase(person, reload) };
-  const toggle = () => setDeactivated(person, !person.deactivated, update);
-  if (person.deactivated) return [{ label: t("Reactivate"), icon: UserCheck, act: toggle }, erasure];
-  return [
-    { label: t("Change role"), icon: Shield, act: () => changeRole(person, update) },
-    { label: t("Rename"), icon: Pencil, act: () => rename(person, update) },
-    { label: t("Sign-in details"), icon: Info, act: () => show(<SignInDetails person={person} />) },
-    ...(isOther ? signInActions(person) : []),
-    isBelowOwner && { label: t("Transfer ownership"), icon: Crown, act: () => transfer(person, reload) },
-    isOther && { label: t("Deactivate"), icon: UserX, isDanger: true, act: toggle },
-    erasure,
-  ];
-}
-
 const COLUMNS = {
-  [t("Name")]: (person: Person) => (
+  [NAME]: (person: Person) => (
     <Named
       name={nameOf(person)}
       detail={person.id === myId() ? t("@{name} · you", { name: person.name }) : `@${person.name}`}
@@ -225,22 +69,93 @@ function useArrivals(reload: () => void): void {
   }, []);
 }
 
+/** When each person was last active, by id. */
+type Activity = Map<string, number | undefined>;
+
+async function readActivity(): Promise<Activity> {
+  const { rows } = await readList<Person>("user.list", "users", { ...LISTING, activity: true });
+  return new Map(rows.map(({ id, last_active_us }) => [id, last_active_us]));
+}
+
+function activityText(us: number | undefined): string {
+  if (us === undefined) return "";
+  return us === 0 ? t("No activity") : dayName(us);
+}
+
+/** Sorts people who are in the order of their names. */
+function inOrder(people: Person[], { title, isDescending }: Order, activity: Activity | undefined): Person[] {
+  const roles = Object.keys(ROLES);
+  const ranks: Record<string, (person: Person) => number> = {
+    [t("Role")]: ({ role, deactivated }) => (deactivated ? roles.length : roles.indexOf(role)),
+    [LAST_ACTIVE]: ({ id }) => activity?.get(id) ?? 0,
+  };
+  const rank = ranks[title];
+
+  let sorted = people;
+  if (rank) sorted = people.toSorted((a, b) => rank(a) - rank(b));
+  else if (title !== NAME) sorted = sortedBy(people, ({ email }) => email);
+  return isDescending ? sorted.toReversed() : sorted;
+}
+
+/** A phone shows no column titles. */
+function SortField({
+  titles,
+  order,
+  onSort,
+}: {
+  titles: string[];
+  order: Order;
+  onSort(order: Order): void;
+}): JSX.Element {
+  const orders = titles.flatMap((title) => [false, true].map((isDescending) => ({ title, isDescending })));
+  const labels = orders.map(({ title, isDescending }) => `${title} ${isDescending ? "↓" : "↑"}`);
+  const options = Object.fromEntries(labels.entries());
+  const initial = String(2 * titles.indexOf(order.title) + Number(order.isDescending));
+  const onPick = (index: string): void => onSort(orders[Number(index)] ?? order);
+  return <SelectField label={t("Sort by")} isBare {...{ options, initial, onPick }} />;
+}
+
+/** A change of one's own account, or by an administrator of an owner's, is not made among others. */
+const isSelectable = ({ id, role, deactivated }: Person): boolean =>
+  id !== myId() && !deactivated && (role !== "owner" || isOwner.value);
+
+function useSelection(): Selection<Person> {
+  const [ids, setIds] = useState<ReadonlySet<string>>(new Set());
+  const select = (people: Person[], isSelected: boolean): void =>
+    setIds((before) => {
+      const after = new Set(before);
+      for (const { id } of people) after[isSelected ? "add" : "delete"](id);
+      return after;
+    });
+  return { isSelectable, isSelected: (person) => ids.has(person.id) && isSelectable(person), select };
+}
+
 export function People() {
-  const { value, placeholder, reload } = useList<Person>("user.list", "users", { role: "person", limit: 250 });
+  const { value, placeholder, reload } = useList<Person>("user.list", "users", LISTING);
   const [role, setRole] = useState("");
   const [state, setState] = useState("");
+  const [order, onSort] = useState<Order>({ title: NAME, isDescending: false });
   const [, setUpdates] = useState(0);
+  const selection = useSelection();
   const all = useMemo(() => sortedBy(value?.rows ?? [], nameOf), [value]);
+  const needsActivity = Boolean(value) && (all.length <= ACTIVITY_PEOPLE_MAX || order.title === LAST_ACTIVE);
+  const activity = useLoaded(async () => (needsActivity ? readActivity() : undefined), [needsActivity]);
   useArrivals(reload);
   if (!value) return placeholder;
-  const updater =
-    (person: Person): Update =>
-    (fields) => {
-      Object.assign(person, fields);
-      setUpdates((count) => count + 1);
-    };
+
+  const update = (person: Person, fields: Partial<Person>): void => {
+    Object.assign(person, fields);
+    setUpdates((count) => count + 1);
+  };
+  const onChanged = (person: Person, fields: Partial<Person>): void => {
+    update(person, fields);
+    selection.select([person], false);
+  };
+
   const isShown = (person: Person) =>
     (!role || person.role === role) && (!state || person.deactivated === (state === "deactivated"));
+  const columns = { ...COLUMNS, [LAST_ACTIVE]: ({ id }: Person) => activityText(activity.value?.get(id)) };
+  const selected = all.filter(selection.isSelected);
   return (
     <Section
       title={tn("{count} active person", "{count} active people", all.filter((person) => !person.deactivated).length)}
@@ -253,21 +168,26 @@ export function People() {
     >
       <Table
         label={t("People")}
-        rows={all.filter(isShown)}
-        filter={role + state}
+        pending={order.title === LAST_ACTIVE && !activity.value ? activity.placeholder : undefined}
+        rows={inOrder(all.filter(isShown), order, activity.value)}
+        filter={JSON.stringify([role, state, order])}
         isCut={value.isCut}
-        columns={COLUMNS}
+        {...{ columns, selection }}
+        sorting={{ order, onSort }}
         name={nameOf}
         words={(person) => `${person.name} ${person.real_name} ${person.display_name} ${person.email}`}
-        actions={(person) => actionsFor(person, updater(person), reload)}
+        actions={(person) => actionsFor(person, (fields) => update(person, fields), reload)}
         tools={
           <>
             <SelectField label={t("Filter by role")} isBare options={ROLE_FILTERS} onPick={setRole} />
             <SelectField label={t("Filter by status")} isBare options={STATE_FILTERS} onPick={setState} />
+            {isNarrow.value && <SortField titles={Object.keys(columns)} {...{ order, onSort }} />}
           </>
         }
         empty={t("Nobody matches these filters.")}
-      />
+      >
+        <SelectedPeople people={selected} onChanged={onChanged} onClear={() => selection.select(selected, false)} />
+      </Table>
     </Section>
   );
 }

@@ -1,10 +1,11 @@
-// A table with search, pages and a menu for each row.
+// A table with search, pages and a menu for each row. Its rows may be sorted and selected.
 
-import { ChevronLeft, ChevronRight, Ellipsis } from "lucide";
-import type { ComponentChildren } from "preact";
+import { ArrowDown, ArrowUp, ChevronLeft, ChevronRight, Ellipsis } from "lucide";
+import type { ComponentChildren, JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { ranked } from "../ui/choices";
 import { IconButton, SearchField } from "../ui/controls";
+import { Icon } from "../ui/Icon";
 import { midSentence, t } from "../ui/i18n";
 import { type MenuItem, moveFocus, showMenu } from "../ui/overlay";
 import type { Listing } from "./commands";
@@ -13,6 +14,18 @@ const PAGE_ROWS = 50;
 const ROW_STEPS = { ArrowDown: 1, ArrowUp: -1 };
 
 export type Actions = (MenuItem | false | undefined)[];
+
+export interface Order {
+  /** The title of the column. */
+  title: string;
+  isDescending: boolean;
+}
+
+export interface Selection<Row> {
+  isSelectable(row: Row): boolean;
+  isSelected(row: Row): boolean;
+  select(rows: Row[], isSelected: boolean): void;
+}
 
 interface TableProps<Row> extends Listing<Row> {
   /** What the rows are, such as "People". */
@@ -28,6 +41,13 @@ interface TableProps<Row> extends Listing<Row> {
   tools?: ComponentChildren;
   /** Identifies the filters that the caller has applied to the rows. */
   filter?: string;
+  /** The order in which the caller has put the rows. A click on a column's title asks for another. */
+  sorting?: { order: Order; onSort(order: Order): void };
+  /** Stands in for the rows while their order is not known. */
+  pending?: ComponentChildren;
+  selection?: Selection<Row>;
+  /** What follows the rows. Above them, its appearance would move them under the pointer. */
+  children?: ComponentChildren;
   /** The sentence for a table without rows. */
   empty: string;
 }
@@ -47,13 +67,54 @@ function RowMenu({ name, actions }: { name: string; actions: Actions }) {
   );
 }
 
-function Rows<Row>({ label, rows, columns, name, actions }: TableProps<Row>) {
+function Title({ title, sorting }: { title: string } & Pick<TableProps<unknown>, "sorting">): JSX.Element {
+  if (!sorting) return <>{title}</>;
+
+  const { order, onSort } = sorting;
+  const isCurrent = order.title === title;
+  return (
+    <button type="button" onClick={() => onSort({ title, isDescending: isCurrent && !order.isDescending })}>
+      {title}
+      {isCurrent && <Icon of={order.isDescending ? ArrowDown : ArrowUp} size={13} />}
+    </button>
+  );
+}
+
+/** Puts a checkbox for these rows before a cell's content. */
+function Selector<Row>(props: { of: Row[]; label: string; selection?: Selection<Row>; children: ComponentChildren }) {
+  const { selection, children } = props;
+  if (!selection) return <>{children}</>;
+
+  const rows = props.of.filter(selection.isSelectable);
+  const count = rows.filter(selection.isSelected).length;
+  const isAll = count > 0 && count === rows.length;
+  return (
+    <span class="selector">
+      <input
+        type="checkbox"
+        aria-label={props.label}
+        disabled={rows.length === 0}
+        checked={isAll}
+        indeterminate={count > 0 && !isAll}
+        onChange={() => selection.select(rows, !isAll)}
+      />
+      {children}
+    </span>
+  );
+}
+
+function Rows<Row>({ label, rows, columns, name, actions, sorting, selection }: TableProps<Row>) {
+  const direction = sorting?.order.isDescending ? "descending" : "ascending";
   return (
     <table aria-label={label} onKeyDown={(key) => isOnMenu(key) && moveFocus(key, ".row-menu button", ROW_STEPS)}>
       <thead>
         <tr>
-          {Object.keys(columns).map((title) => (
-            <th key={title}>{title}</th>
+          {Object.keys(columns).map((title, index) => (
+            <th key={title} aria-sort={title === sorting?.order.title ? direction : undefined}>
+              <Selector of={rows} label={t("Select all on this page")} selection={index ? undefined : selection}>
+                <Title {...{ title, sorting }} />
+              </Selector>
+            </th>
           ))}
           {actions && (
             <th>
@@ -65,8 +126,16 @@ function Rows<Row>({ label, rows, columns, name, actions }: TableProps<Row>) {
       <tbody>
         {rows.map((row) => (
           <tr key={(row as { id?: string }).id ?? name(row)}>
-            {Object.entries(columns).map(([title, cell]) => (
-              <td key={title}>{cell(row)}</td>
+            {Object.entries(columns).map(([title, cell], index) => (
+              <td key={title}>
+                <Selector
+                  of={[row]}
+                  label={t("Select {name}", { name: name(row) })}
+                  selection={index ? undefined : selection}
+                >
+                  {cell(row)}
+                </Selector>
+              </td>
             ))}
             {actions && <RowMenu name={name(row)} actions={actions(row)} />}
           </tr>
@@ -82,7 +151,10 @@ export function Table<Row>(props: TableProps<Row>) {
   const { label, rows, words, tools } = props;
   const top = useRef<HTMLDivElement>(null);
   const [{ query, page }, setView] = useState({ query: "", page: 0 });
-  const found = words && query ? ranked(rows, query, words, rows.length) : rows;
+  const matches = words && query ? ranked(rows, query, words, rows.length) : rows;
+  const matching = new Set(matches);
+  // A chosen order wins over the quality of a match.
+  const found = props.sorting ? rows.filter((row) => matching.has(row)) : matches;
   // A changed filter starts again at the first page.
   useLayoutEffect(() => setView((view) => ({ ...view, page: 0 })), [props.filter]);
   const last = Math.max(0, Math.ceil(found.length / PAGE_ROWS) - 1);
@@ -112,12 +184,13 @@ export function Table<Row>(props: TableProps<Row>) {
         <p class="callout">{t("This list is too long to load whole. The command line lists the rest.")}</p>
       )}
       {shown.length > 0 ? (
-        <Rows {...props} rows={shown} />
+        (props.pending ?? <Rows {...props} rows={shown} />)
       ) : (
         <p class="admin-empty" role="status">
           {rows.length > 0 ? t("Nothing matches your search.") : props.empty}
         </p>
       )}
+      {props.children}
       {last > 0 && (
         <div class="admin-pager">
           <span role="status">{t("{from}–{to} of {count}", { from, to, count })}</span>

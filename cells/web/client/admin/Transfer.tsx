@@ -7,7 +7,7 @@ import { hasStopped, type Job, JobCard, useJobs } from "../screens/archives";
 import { explain } from "../state/errors";
 import { isOwner } from "../state/rights";
 import { send } from "../state/transfer";
-import { Button } from "../ui/controls";
+import { Button, FormError } from "../ui/controls";
 import { t } from "../ui/i18n";
 import { reporting } from "../ui/overlay";
 import { admin } from "./commands";
@@ -186,11 +186,7 @@ function Imports({ jobs, reload }: Props) {
           total={1}
         />
       )}
-      {error && (
-        <p class="form-error" role="alert">
-          {error}
-        </p>
-      )}
+      {error && <FormError text={error} />}
       {jobs.length === 0 && !sending && <p class="admin-empty">{t("You have no recent imports.")}</p>}
       {jobs.map((job) => (
         <ImportCard key={job.id} job={job} reload={reload} />

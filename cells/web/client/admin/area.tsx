@@ -5,12 +5,15 @@ import { t } from "../ui/i18n";
 import "../main";
 import { ArrowLeft, X } from "lucide";
 import { Fragment } from "preact";
+import { useLayoutEffect } from "preact/hooks";
 import { PageHeader } from "../screens/PageHeader";
 import { session } from "../state/http";
 import { isAdmin, may } from "../state/rights";
-import { isPageListOpen, route } from "../state/router";
+import { guardLeaving, isPageListOpen, route } from "../state/router";
 import { IconButton } from "../ui/controls";
 import { Icon } from "../ui/Icon";
+import { ask } from "../ui/overlay";
+import { hasUnsavedInput } from "../ui/unsaved";
 import { GROUPS, PAGES } from "./pages";
 
 const openPages = () => PAGES.filter(({ openTo }) => (openTo ? may(openTo) : isAdmin.value));
@@ -61,7 +64,30 @@ export function AdminSidebar() {
   );
 }
 
+const hasChanges = (): boolean => hasUnsavedInput(document.querySelector(".page.admin"));
+
+/** Asks before changes in a form are left behind. Returns a function that stops it. */
+function guardChanges(): () => void {
+  const question = {
+    title: t("Discard your changes?"),
+    body: t("This page has changes that are not saved."),
+    yes: t("Discard"),
+    no: t("Keep editing"),
+  };
+  const onUnload = (event: Event): void => {
+    if (hasChanges() || hasUnsavedInput(document.querySelector(".overlay"))) event.preventDefault();
+  };
+
+  guardLeaving(() => (hasChanges() ? ask(question) : undefined));
+  addEventListener("beforeunload", onUnload);
+  return () => {
+    guardLeaving(undefined);
+    removeEventListener("beforeunload", onUnload);
+  };
+}
+
 export function AdminPage() {
+  useLayoutEffect(guardChanges, []);
   const page = currentPage();
   if (!page) return null;
   return (

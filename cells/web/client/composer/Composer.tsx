@@ -28,22 +28,14 @@ import { isTooLong } from "./content";
 import { Editor } from "./Editor";
 import { type Input, isTouchScreen } from "./input";
 import { asTyped, isBlank, type Written } from "./lines";
+import { ReturnedTexts } from "./ReturnedTexts";
 import { scheduleDraft, sendDraft } from "./send";
 import { offerSendTimes } from "./sendTime";
+import { waiting } from "./submitted";
 import { UploadList } from "./UploadList";
 import { takeBack, waitingPost } from "./waiting";
 
 const TYPING_INTERVAL_MS = 3000;
-
-/** The drafts that are being sent. They stay locked if the user leaves and returns, so none is sent twice. */
-const busy = signal<string[]>([]);
-
-function locking<T>(draft: string, work: Promise<T>): Promise<T> {
-  busy.value = [...busy.peek(), draft];
-  return work.finally(() => {
-    busy.value = busy.peek().filter((other) => other !== draft);
-  });
-}
 
 export function attachFiles({ channel, threadUs }: Timeline, files: Iterable<File>): void {
   const draft = draftKey(channel, threadUs);
@@ -158,6 +150,8 @@ function StatusLine({
         <span class="field-error" role="alert">
           {failure}
         </span>
+      ) : waiting.value.some(({ draft }) => draft === draftKey(channel, threadUs)) ? (
+        <span>{t("Sending…")}</span>
       ) : (
         <Typing channel={channel} threadUs={threadUs} />
       )}
@@ -190,9 +184,9 @@ export function Composer({ timeline, label, canBroadcast }: ComposerProps): JSX.
     failure.value = text;
   };
   const [replyBroadcast, setBroadcast] = useState(false);
-  const [value, isLocked, hasFiles] = [loadDraft(draft), busy.value.includes(draft), uploadsOf(draft).length > 0];
-  // A reply with files stays in its thread.
-  const to = { channel, threadUs, replyBroadcast: replyBroadcast && !hasFiles };
+  const value = loadDraft(draft);
+  const hasFiles = uploadsOf(draft).length > 0;
+  const to = { channel, threadUs, replyBroadcast };
   const focus = (): void => input.current?.focus();
   useLayoutEffect(() => {
     if (!isTouchScreen()) focus();
@@ -209,25 +203,26 @@ export function Composer({ timeline, label, canBroadcast }: ComposerProps): JSX.
   const send = (work: Promise<boolean>): Promise<unknown> => {
     focus();
     setFailure("");
-    return locking(draft, work).then((isSent) => isSent && setBroadcast(false));
+    return work.then((isSent) => isSent && setBroadcast(false));
   };
   const onSubmit = (): void => {
-    if (isLocked || (isBlank(loadDraft(draft)) && !hasFiles)) return;
+    if (isBlank(loadDraft(draft)) && !hasFiles) return;
     send(sendDraft(to)).catch((error) => setFailure(explain(error)));
     timeline.sentCount.value++;
   };
   return (
     <div class="composer">
+      <ReturnedTexts draft={draft} onClose={focus} />
       <AbsentHint key={draft} draft={draft} channel={channel} onClose={focus} />
       <Editor
-        {...{ draft, input, label, value, isLocked, onChange, onSubmit }}
+        {...{ draft, input, label, value, onChange, onSubmit }}
         audience={hasFiles || isPosted(asTyped(value)) ? audienceOf(to) : undefined}
         onKey={(event) => value || editLastOnArrowUp(event, timeline)}
         onPaste={(event) => attachPasted(event, timeline, input)}
         attached={<UploadList draft={draft} />}
         tools={<Tools timeline={timeline} input={input} />}
       >
-        {threadUs > 0 && canBroadcast && !hasFiles && (
+        {threadUs > 0 && canBroadcast && (
           <label class="toggle">
             <input type="checkbox" checked={replyBroadcast} onChange={() => setBroadcast(!replyBroadcast)} />
             {t("Also send to channel")}
@@ -236,7 +231,7 @@ export function Composer({ timeline, label, canBroadcast }: ComposerProps): JSX.
         <IconButton
           icon={Clock}
           label={t("Schedule for later")}
-          disabled={isBlank(value) || isLocked}
+          disabled={isBlank(value)}
           onClick={(event) => {
             // The menu returns the focus to the box, because this button is disabled by then.
             focus();
@@ -247,7 +242,6 @@ export function Composer({ timeline, label, canBroadcast }: ComposerProps): JSX.
           class="send"
           icon={SendHorizontal}
           label={t("Send")}
-          aria-busy={isLocked}
           disabled={isBlank(value) && !hasFiles}
           onClick={onSubmit}
         />

@@ -7,6 +7,7 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/ho
 import { pickEmoji } from "../messages/EmojiPicker";
 import { isComposing } from "../state/drafts";
 import { enterAddsLine } from "../state/prefs";
+import { rememberPasted } from "../text/pasted";
 import { useChoices } from "../ui/choices";
 import { IconButton } from "../ui/controls";
 import { t } from "../ui/i18n";
@@ -116,7 +117,12 @@ export function Editor({ isInline, draft, audience, onSubmit, attached, tools, c
     [Box, JSON.stringify(active)],
   );
   return (
-    <div ref={frame} class={isInline ? "editor inline" : "editor"} onFocusOut={() => setBefore("")}>
+    <div
+      ref={frame}
+      class={isInline ? "editor inline" : "editor"}
+      onFocusOut={() => setBefore("")}
+      onPasteCapture={({ clipboardData }) => rememberPasted(clipboardData?.getData("text/plain") ?? "")}
+    >
       {completion.list}
       <Box
         key={draft}

@@ -1,4 +1,4 @@
-// The built-in slash commands. A command that fails leaves its text in the message box.
+// The built-in slash commands. A command that fails returns its text.
 
 import { leaveChannel } from "../screens/channels";
 import { directChannel, requireConnection } from "../screens/people";

@@ -4,7 +4,8 @@ import { AtSign, Hash, Lock, Users } from "lucide";
 import type { ComponentChildren } from "preact";
 import { Avatar } from "../messages/Avatar";
 import { conversations, findChannels, isDirect, title } from "../state/conversations";
-import { allEmoji, withSkinTone } from "../state/emoji";
+import { withSkinTone } from "../state/emoji";
+import { searchEmoji } from "../state/emojiSearch";
 import { myId } from "../state/http";
 import { knownMembers } from "../state/members";
 import { may } from "../state/rights";
@@ -85,7 +86,7 @@ export function channels(query: string): Suggestion[] {
 }
 
 function emoji(query: string): Suggestion[] {
-  return ranked(allEmoji(), query, ({ words }) => words, SUGGESTIONS_MAX).map(({ name }) =>
+  return searchEmoji(query, SUGGESTIONS_MAX).map(({ name }) =>
     suggestion(`:${withSkinTone(name)}:`, <EmojiGlyph name={withSkinTone(name)} />, `:${name}:`),
   );
 }
@@ -96,11 +97,12 @@ function commands(query: string): Suggestion[] {
   );
 }
 
-/** An emoticon such as `:-P` is not the start of an emoji's name. */
-const WORD = /(?<=^\+?|[\s(]):(?:[a-z][\w+-]+|[+-]1|\d\d\d)$|^\/[^\s/]*$/;
+/** An emoticon such as `:-P` is not the start of an emoji's name. One ideograph is a whole word. */
+const WORD = /(?<=^\+?|[\s(])[:：](?:[\p{Ll}\p{Lo}][\p{L}\p{M}\d_+-]+|\p{sc=Han}|[+-]1|\d\d\d)$|^\/[^\s/]*$/u;
+const NAME_LETTER = String.raw`[^\s@＠#＃]`;
 /** A person's name may have five words. It may follow the letters and punctuation of text without spaces. */
 const NAME = new RegExp(
-  String.raw`(?<=^|[\s(\u3001-\u303f！（），：；？]|${UNSPACED})(?:#[^\s@＠#]*|[@＠](?:[^\s@＠#]+[^\S\n]){0,4}[^\s@＠#]*)$`,
+  String.raw`(?<=^|[\s(\u3001-\u303f！（），：；？]|${UNSPACED})(?:[#＃]${NAME_LETTER}*|[@＠](?:${NAME_LETTER}+[^\S\n]){0,4}${NAME_LETTER}*)$`,
   "u",
 );
 
@@ -113,8 +115,10 @@ export function complete(
   const end = before.slice(-100);
   const word = (end.match(WORD) ?? end.match(NAME))?.[0] ?? "";
   if (/^[@＠]/.test(word)) return { word, suggestions: people(asHandle(word.slice(1)), channel) };
+  // An input method writes wide signs and letters.
+  const plain = word.normalize("NFKC");
   // In “PR #12”, the number is no channel.
-  if (/^#\d+$/.test(word)) return { word, suggestions: [] };
-  const source = { "#": channels, ":": emoji, "/": hasCommands ? commands : undefined }[word.charAt(0)];
-  return { word, suggestions: source?.(word.slice(1)) ?? [] };
+  if (/^#\d+$/.test(plain)) return { word, suggestions: [] };
+  const source = { "#": channels, ":": emoji, "/": hasCommands ? commands : undefined }[plain.charAt(0)];
+  return { word, suggestions: source?.(plain.slice(1)) ?? [] };
 }

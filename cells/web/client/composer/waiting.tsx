@@ -39,13 +39,17 @@ export function WaitingActions({ messageKey }: { messageKey?: string }): JSX.Ele
     if (box) box.focus();
     else toast(t("The message is now a draft."));
   };
+  const cancel = (): void => {
+    withdraw(entry.key);
+    if (notice.value) toast(t("If the server already has it, it is deleted when this browser next connects."));
+  };
   return (
     <p class="waiting-actions">
       <button type="button" class="text-button" onClick={edit}>
         {t("Edit before sending")}
       </button>
       {!entry.failure && (
-        <button type="button" class="text-button" onClick={() => withdraw(entry.key)}>
+        <button type="button" class="text-button" onClick={cancel}>
           {t("Cancel sending")}
         </button>
       )}

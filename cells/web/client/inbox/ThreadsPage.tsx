@@ -83,7 +83,7 @@ function ThreadCard({ thread, since }: { thread: Thread; since: number }): JSX.E
   );
   return (
     <Card title={placeName(channel)} href={href} news={unread > 0 && news} actions={actions}>
-      {parent && <CardMessage timeline={list} message={parent} />}
+      {parent && <CardMessage timeline={list} message={parent} isLinked />}
       {total > replies.length && (
         <div class="divider replies">
           {total > REPLIES_SHOWN_MAX ? (
@@ -100,7 +100,7 @@ function ThreadCard({ thread, since }: { thread: Thread; since: number }): JSX.E
       {[...replies, ...pendingIn(list)].map((message) => (
         <Fragment key={message.kind === "pending" ? message.key : message.us}>
           {message === firstUnread && unread <= replies.length && <div class="divider unread">{t("New")}</div>}
-          <CardMessage timeline={list} message={message} />
+          <CardMessage timeline={list} message={message} isLinked />
         </Fragment>
       ))}
       <ReplyBox timeline={list} />

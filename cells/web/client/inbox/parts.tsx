@@ -5,9 +5,10 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { onMessageKey, onPageKey } from "../messages/keys";
 import { MessageRow } from "../messages/MessageRow";
 import { PageHeader } from "../screens/PageHeader";
+import { opensCard } from "../screens/Search";
 import { conversation, label } from "../state/conversations";
 import type { Message } from "../state/message";
-import { navigate } from "../state/router";
+import { navigate, permalink } from "../state/router";
 import { Excerpt, type Timeline } from "../state/timeline";
 import { Tabs } from "../ui/controls";
 import { t } from "../ui/i18n";
@@ -118,17 +119,31 @@ export function Card({ title, href, detail, news, actions, children }: CardProps
   );
 }
 
-export const CardMessage = memo(
-  ({ timeline, message, isContinued = false }: { timeline: Timeline; message: Message; isContinued?: boolean }) => {
-    const canAct = canWrite(timeline.channel);
-    return (
-      // biome-ignore lint/a11y/noStaticElementInteractions: the keys come from the focusable message within.
-      <div onKeyDown={(event) => onMessageKey(event, timeline, canAct)}>
-        <MessageRow {...{ timeline, message, isContinued, canAct }} isTarget={false} />
-      </div>
-    );
-  },
-);
+interface CardMessageProps {
+  timeline: Timeline;
+  message: Message;
+  isContinued?: boolean;
+  /** Whether a click shows it in its conversation or thread. */
+  isLinked?: boolean;
+}
+
+export const CardMessage = memo(({ timeline, message, isContinued = false, isLinked }: CardMessageProps) => {
+  const canAct = canWrite(timeline.channel);
+  const opens = isLinked && message.kind !== "pending";
+  const open = (event: MouseEvent): void => {
+    if (opensCard(event)) navigate(permalink(timeline.channel, message.us, message.threadUs ?? timeline.threadUs));
+  };
+  return (
+    // biome-ignore lint/a11y/noStaticElementInteractions: the keys come from the focusable message within.
+    <div
+      class={opens ? "linked-message" : undefined}
+      onKeyDown={(event) => onMessageKey(event, timeline, canAct)}
+      onClick={opens ? open : undefined}
+    >
+      <MessageRow {...{ timeline, message, isContinued, canAct }} isTarget={false} />
+    </div>
+  );
+});
 
 /** Returns a timeline that starts with these messages, and follows the events after `since`. */
 export function useExcerpt(channel: string, threadUs: number, messages: Message[], since: number): Excerpt {
@@ -153,5 +168,5 @@ export function SingleMessage({
 }): JSX.Element {
   const excerpt = useExcerpt(channel, 0, [message], since);
   const current = excerpt.find(message.us);
-  return current ? <CardMessage timeline={excerpt} message={current} /> : <Unavailable />;
+  return current ? <CardMessage timeline={excerpt} message={current} isLinked /> : <Unavailable />;
 }

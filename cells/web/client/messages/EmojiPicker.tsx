@@ -1,10 +1,10 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { allEmoji, type Emoji, findEmoji, skinTone, withSkinTone } from "../state/emoji";
+import { searchEmoji } from "../state/emojiSearch";
 import { savePrefs } from "../state/prefs";
 import { recentEmoji, rememberEmoji } from "../state/recentEmoji";
 import { EmojiGlyph } from "../text/inline";
-import { ranked } from "../ui/choices";
 import { SearchField } from "../ui/controls";
 import { t } from "../ui/i18n";
 import { closeOverlay, Layer, moveFocus, reporting, show } from "../ui/overlay";
@@ -58,7 +58,7 @@ function EmojiPicker({ anchor, onPick }: { anchor: Element; onPick(name: string)
   const all = allEmoji();
   const categories = all.filter((emoji, index) => emoji.category !== all[index - 1]?.category);
   const shown = query
-    ? ranked(all, query.replaceAll(":", ""), (emoji) => emoji.words, RESULTS_MAX)
+    ? searchEmoji(query.replace(/[:：]/g, ""), RESULTS_MAX)
     : all.filter((emoji) => emoji.category === category);
   const pick = (name: string) => {
     rememberEmoji(name);

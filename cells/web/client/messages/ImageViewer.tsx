@@ -5,7 +5,7 @@ import type { ComponentChildren, JSX, RefObject } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { IconButton } from "../ui/controls";
 import { t } from "../ui/i18n";
-import { Dialog } from "../ui/overlay";
+import { closeOverlay, Dialog } from "../ui/overlay";
 
 const ZOOM_STEP = 1.5;
 const ZOOM_MAX = 12;
@@ -14,6 +14,7 @@ const CLICK_ZOOM = 2.25;
 const WHEEL_PX = 200;
 /** A pointer that moves further is dragging the image, and not clicking it. */
 const CLICK_PX_MAX = 4;
+const SWIPE_PX_MIN = 50;
 
 export interface ViewedImage {
   name: string;
@@ -57,6 +58,25 @@ function useZoom(stage: RefObject<HTMLElement>): [Zoom, (factor: number, at?: Po
   return [zoom, zoomTo];
 }
 
+/** Returns the handlers that call `move` after a sideways stroke of one finger. */
+function useSwipe(move: (step: number) => void): Pick<JSX.DOMAttributes<HTMLElement>, "onTouchStart" | "onTouchEnd"> {
+  const start = useRef<Point | undefined>(undefined);
+  return {
+    onTouchStart({ touches }) {
+      // In a page that the browser has enlarged, a stroke scrolls.
+      start.current = touches.length === 1 && (visualViewport?.scale ?? 1) <= 1 ? touches[0] : undefined;
+    },
+    onTouchEnd({ changedTouches }) {
+      const end = changedTouches[0];
+      if (!start.current || !end) return;
+
+      const acrossPx = end.clientX - start.current.clientX;
+      const downPx = end.clientY - start.current.clientY;
+      if (Math.abs(acrossPx) > Math.max(SWIPE_PX_MIN, Math.abs(downPx))) move(-Math.sign(acrossPx));
+    },
+  };
+}
+
 export function ImageViewer({ images, first }: { images: ViewedImage[]; first: number }): JSX.Element | null {
   const [index, setIndex] = useState(first);
   const stage = useRef<HTMLElement>(null);
@@ -90,13 +110,28 @@ export function ImageViewer({ images, first }: { images: ViewedImage[]; first: n
     event.preventDefault();
     zoomTo(factor * Math.exp(-event.deltaY / WHEEL_PX), event);
   };
+  const swipe = useSwipe((step) => factor === 1 && move(step));
+  const onClick = (event: MouseEvent): void => {
+    if (draggedPx.current > CLICK_PX_MAX) return;
+    if (event.target === stage.current) closeOverlay();
+    else zoomTo(factor > 1 ? 1 : CLICK_ZOOM, event);
+  };
   const image = images[index];
   if (!image) return null;
   return (
     <Dialog label={image.name} look="viewer">
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the image. */}
-      <section ref={stage} class="stage" tabIndex={0} aria-label={t("Image")} onWheel={onWheel} onMouseMove={drag}>
-        {/* biome-ignore lint/a11y/useKeyWithClickEvents: the buttons below and the keys + and - zoom too. */}
+      <section
+        ref={stage}
+        class="stage"
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the image.
+        tabIndex={0}
+        aria-label={t("Image")}
+        {...{ onWheel, onClick, ...swipe }}
+        onMouseDown={() => {
+          draggedPx.current = 0;
+        }}
+        onMouseMove={drag}
+      >
         <img
           key={image.url}
           src={image.url}
@@ -104,10 +139,6 @@ export function ImageViewer({ images, first }: { images: ViewedImage[]; first: n
           draggable={false}
           class={widthPx ? "zoomed" : undefined}
           style={{ width: widthPx ? `${widthPx}px` : "" }}
-          onMouseDown={() => {
-            draggedPx.current = 0;
-          }}
-          onClick={(event) => draggedPx.current > CLICK_PX_MAX || zoomTo(factor > 1 ? 1 : CLICK_ZOOM, event)}
         />
       </section>
       <div class="dialog-actions">

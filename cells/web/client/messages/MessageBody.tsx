@@ -13,6 +13,7 @@ import { shortTime } from "../ui/format";
 import { t } from "../ui/i18n";
 import { Files } from "./Files";
 import { LinkedMessages, Removable } from "./Previews";
+import { noticeText } from "./systemText";
 
 /** A longer text starts collapsed. */
 const COLLAPSED_CHARS = 2500;
@@ -21,7 +22,8 @@ const RIGHT_TO_LEFT = /[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc]/;
 
 function MessageText({ message }: { message: Message }): JSX.Element {
   const [isOpen, setOpen] = useState(false);
-  const { text, blocks } = message;
+  const { blocks } = message;
+  const text = noticeText(message);
   const [first, second] = objects(blocks);
   if (second || (first && first.type !== "rich_text")) return <Blocks blocks={blocks} />;
   const prose = first ? (

@@ -6,6 +6,7 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/ho
 import { boxShiftMaxPx } from "../composer/changing";
 import { Receipts } from "../inbox/Receipts";
 import { DayButton } from "../navigation/JumpToDate";
+import { localZone } from "../state/clock";
 import { hasBooted, myId } from "../state/http";
 import { pending, pendingIn } from "../state/pending";
 import { listName, type ReadingPosition, readingPositions } from "../state/positions";
@@ -20,10 +21,13 @@ import { onMessageKey, useRowFocus } from "./keys";
 import { MessageRow } from "./MessageRow";
 import { NewMessagesBar, type News } from "./NewMessagesBar";
 import { type Row, rowsOf } from "./rows";
+import { useSelectedRows } from "./useSelectedRows";
 import { useVirtualList } from "./useVirtualList";
 
 /** The next page is requested when the viewport is this close to an end of the window. */
 const PREFETCH_ROWS = 20;
+/** With a longer selection, no further page is loaded. The window would drop the messages at the selection's start. */
+const SELECTED_ROWS_MAX = 600;
 const AT_END_PX = 4;
 
 interface ListProps {
@@ -75,7 +79,7 @@ function RowContent({ row, timeline, canAct, targetUs, introduction }: ListProps
 function useFollowing(timeline: Timeline, startsAtEnd: boolean) {
   const scroller = useRef<HTMLElement>(null);
   const [isAtEnd, setAtEnd] = useState(startsAtEnd);
-  const seen = useRef({ top: 0, size: "", isAtEnd: startsAtEnd }).current;
+  const seen = useRef({ top: 0, width: 0, size: "", isAtEnd: startsAtEnd }).current;
   const follow = (value: boolean) => {
     seen.isAtEnd = value;
     timeline.isFollowing = value;
@@ -85,7 +89,10 @@ function useFollowing(timeline: Timeline, startsAtEnd: boolean) {
     const list = scroller.current;
     if (!list) return;
     const backPx = seen.top - list.scrollTop;
-    if (seen.isAtEnd && backPx > 0 && backPx <= boxShiftMaxPx()) list.scrollTop = list.scrollHeight;
+    // Another width, as when a phone is turned, moves the list without the reader.
+    const isResized = seen.width > 0 && seen.width !== list.clientWidth;
+    seen.width = list.clientWidth;
+    if (seen.isAtEnd && backPx > 0 && (isResized || backPx <= boxShiftMaxPx())) list.scrollTop = list.scrollHeight;
     const isNearEnd = list.scrollHeight - list.clientHeight - list.scrollTop <= AT_END_PX;
     if (isNearEnd || list.scrollTop < seen.top) follow(isNearEnd && !timeline.hasNewer);
     seen.top = list.scrollTop;
@@ -161,7 +168,7 @@ function LoadedList(props: ListProps) {
   const version = timeline.changes.track();
   const rows = useMemo(
     () => rowsOf(timeline, pendingIn(timeline), unreadAfterUs),
-    [version, pending.value, unreadAfterUs],
+    [version, pending.value, unreadAfterUs, localZone.value],
   );
   const [start] = useState(() => {
     const startUs = targetUs ?? restored.current?.us;
@@ -170,7 +177,9 @@ function LoadedList(props: ListProps) {
   const { scroller, isAtEnd, follow, onScroll, stick } = useFollowing(timeline, start < 0 && !timeline.hasNewer);
   const focus = useRowFocus(scroller, rows, timeline, onScroll);
   const contextPx = restored.current && start >= 0 ? -restored.current.offsetPx : undefined;
-  const virtualizer = useVirtualList(timeline, scroller, rows, start < 0 ? rows.length : start, focus.index, contextPx);
+  const selected = useSelectedRows(scroller, rows);
+  const kept = [focus.index, ...selected];
+  const virtualizer = useVirtualList(timeline, scroller, rows, start < 0 ? rows.length : start, kept, contextPx);
   const lastOwn = useMemo(
     () =>
       timeline.threadUs || timeline.hasNewer
@@ -207,8 +216,9 @@ function LoadedList(props: ListProps) {
   }, [editing.value]);
   useEffect(() => {
     const { startIndex = 0, endIndex = 0 } = virtualizer.range ?? {};
-    if (items[0] && startIndex < PREFETCH_ROWS) void timeline.extend("older");
-    if (endIndex >= rows.length - PREFETCH_ROWS) void timeline.extend("newer");
+    const mayExtend = selected.length < SELECTED_ROWS_MAX;
+    if (mayExtend && items[0] && startIndex < PREFETCH_ROWS) void timeline.extend("older");
+    if (mayExtend && endIndex >= rows.length - PREFETCH_ROWS) void timeline.extend("newer");
     if (isAtEnd && !timeline.hasNewer) props.onCaughtUp?.();
   });
   const savePosition = (): void => {

@@ -3,6 +3,7 @@
 import type { RefObject } from "preact";
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { inboxActions } from "../inbox/menu";
+import { latinKey } from "../navigation/keyNames";
 import { hasMovedByKeyboard } from "../navigation/typing";
 import { myId } from "../state/http";
 import { withChanges } from "../state/pending";
@@ -70,7 +71,7 @@ function actionFor(
   }
   if (message?.kind !== "plain" || !hasMovedByKeyboard()) return undefined;
   const { channel } = timeline;
-  const key = event.key.toLowerCase();
+  const key = latinKey(event);
   const { save, remind, unread } = inboxActions(timeline, message);
   const press = (): void => stops.find((one) => one.dataset.key === key)?.click();
   const edit = (): void => {

@@ -40,7 +40,7 @@ export function useVirtualList(
   scroller: RefObject<HTMLElement>,
   rows: { key: string }[],
   startIndex: number,
-  keptIndex: number,
+  keptIndexes: number[],
   contextPx = CONTEXT_PX,
 ) {
   const [, render] = useReducer<number, void>((count) => count + 1, 0);
@@ -62,11 +62,13 @@ export function useVirtualList(
     initialRect: { width: 0, height },
     initialOffset: () =>
       Math.max(0, Math.min(offsetOf(startIndex), offsetOf(rows.length) + PADDING_PX + END_PADDING_PX - height)),
-    // The row with the focus stays in the document, however far the list scrolls.
+    // The focused and the selected rows stay in the document, however far the list scrolls.
     rangeExtractor: useCallback(
-      (range: Range) =>
-        [...new Set([...defaultRangeExtractor(range), keptIndex])].filter((index) => index >= 0).sort((a, b) => a - b),
-      [keptIndex],
+      (range: Range) => {
+        const indexes = new Set([...defaultRangeExtractor(range), ...keptIndexes]);
+        return [...indexes].filter((index) => index >= 0).sort((a, b) => a - b);
+      },
+      [keptIndexes.join()],
     ),
     overscan,
     paddingStart: PADDING_PX,

@@ -1,4 +1,4 @@
-// What keys are called on this device.
+// What keys are called on this device, and in shortcuts.
 
 import { t } from "../ui/i18n";
 
@@ -14,3 +14,11 @@ const KEY_NAMES: Record<string, string> = {
 };
 
 export const keyName = (key: string): string => KEY_NAMES[key] ?? key;
+
+const SIGNS: Record<string, string> = { Period: ".", Slash: "/" };
+
+/** Returns a pressed key in lower case. A letter of another script counts as the Latin key in its position. */
+export function latinKey({ key, code }: KeyboardEvent): string {
+  if (!/^(?![a-z])[\p{L}\p{M}]$/iu.test(key)) return key.toLowerCase();
+  return code.match(/^Key(.)$/)?.[1]?.toLowerCase() ?? SIGNS[code] ?? key;
+}

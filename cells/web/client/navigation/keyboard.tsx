@@ -1,5 +1,6 @@
 // The keys that move through the frame. `Shortcuts.tsx` lists them for the user.
 
+import { copySelectedMessages } from "../messages/copySelection";
 import { copySelectedMessage } from "../messages/copyText";
 import { Switcher } from "../screens/Switcher";
 import { searchPathIn } from "../search/scope";
@@ -11,6 +12,7 @@ import { attention, listedConversations } from "../state/sidebar";
 import { t, tn } from "../ui/i18n";
 import { titleCutText } from "../ui/overflow";
 import { confirmThen, reporting, show, toast } from "../ui/overlay";
+import { latinKey } from "./keyNames";
 import { PAGES } from "./pages";
 import { Shortcuts } from "./Shortcuts";
 import { hasMovedByKeyboard, typeInMessageBox, visible, watchTyping } from "./typing";
@@ -66,6 +68,7 @@ export function listenForKeys(): () => void {
   titleCutText(listening.signal);
   addEventListener("keydown", onGlobalKey, { signal: listening.signal });
   addEventListener("copy", copySelectedMessage, { signal: listening.signal });
+  addEventListener("copy", copySelectedMessages, { signal: listening.signal });
   return () => listening.abort();
 }
 
@@ -83,13 +86,15 @@ function markEverythingRead(): void {
 
 function onGlobalKey(event: KeyboardEvent): void {
   const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
-  const command = (event.ctrlKey || event.metaKey) && !event.altKey ? event.key.toUpperCase() : "";
+  const command = (event.ctrlKey || event.metaKey) && !event.altKey ? latinKey(event).toUpperCase() : "";
+  // Cyrillic layouts have the full stop in the place of the slash.
+  const isSlash = command === "/" || (command === "." && event.code === "Slash");
   const page = event.shiftKey && !event.defaultPrevented && PAGES.find(({ key }) => key === command);
   // Elsewhere, Ctrl+F remains the browser's own search.
   const searched = command === "F" && !event.shiftKey && conversation(route.peek().channel ?? "");
   if (command === "K") show(<Switcher />);
   else if (document.querySelector("dialog[open]") || typeInMessageBox(event)) return;
-  else if (command === "/") show(<Shortcuts />);
+  else if (isSlash) show(<Shortcuts />);
   else if (page) navigate(`/client/${page.name}`);
   else if (searched) navigate(searchPathIn(searched));
   else if (event.key === "Escape" && event.shiftKey) markEverythingRead();

@@ -5,10 +5,10 @@ export const MATCH = { whole: 0, start: 1, part: 2, typo: 3 };
 /** Too many names differ from a shorter text by one letter. */
 const TYPO_CHARS_MIN = 4;
 
-/** Removes case and accents, and turns each run of separators into a space. */
+/** Removes case, accents and differences of width, and turns each run of separators into a space. */
 const normalised = (text: string): string =>
   text
-    .normalize("NFD")
+    .normalize("NFKD")
     .replace(/[\u0300-\u036f]/g, "")
     .toLowerCase()
     .replace(/[\s.,_-]+/g, " ")

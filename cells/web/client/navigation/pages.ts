@@ -9,6 +9,7 @@ import {
   type IconNode,
   Inbox,
   LayoutGrid,
+  MessageCircle,
   MessagesSquare,
   Search,
   SendHorizontal,
@@ -29,6 +30,7 @@ import type { Route } from "../state/router";
 import { hasUnread } from "../state/sidebar";
 import { t } from "../ui/i18n";
 import { AppsPage } from "./AppsPage";
+import { DirectPage, directBadge } from "./DirectPage";
 import { FilesPage } from "./FilesPage";
 
 export interface Badge {
@@ -65,6 +67,7 @@ export const PAGES: Page[] = [
     key: "A",
     badge: () => ({ isUnread: hasUnread.value }),
   },
+  { name: "direct", icon: MessageCircle, label: t("DMs"), component: DirectPage, badge: directBadge, place: "nowhere" },
   { name: "threads", icon: MessagesSquare, label: t("Threads"), component: ThreadsPage, key: "Y", badge: threadsBadge },
   { name: "activity", icon: Bell, label: t("Activity"), component: ActivityPage, key: "M", badge: activityBadge },
   { name: "later", icon: Bookmark, label: t("Later"), component: LaterPage },

@@ -3,6 +3,8 @@
 // The focused element cannot decide this. A click, or a dialog that closes, also leaves the focus on a message, and
 // "everyone" would then edit that message with its first letter and change it with the others.
 
+import { latinKey } from "./keyNames";
+
 const FIELD = "input:not([type=checkbox], [type=radio]), textarea, select, [contenteditable]";
 /** An edit that is being saved takes no more text. */
 const SAVING = ".editor.inline :is([readonly], [aria-readonly=true])";
@@ -33,7 +35,7 @@ export function typeInMessageBox(event: KeyboardEvent): boolean {
   const target = event.target as Element;
   if (event.defaultPrevented || (target.closest(`${FIELD}, dialog`) && !target.matches(SAVING))) return false;
   const isCommand = (event.ctrlKey || event.metaKey) && !event.getModifierState("AltGraph");
-  const writes = isCommand ? event.key === "v" : /^(\S|Dead|Process)$/u.test(event.key);
+  const writes = isCommand ? latinKey(event) === "v" : /^(\S|Dead|Process)$/u.test(event.key);
   // In the middle of a sentence, a space must not press the button that was clicked last.
   const continues = !hasMoved && /^( |Backspace)$/.test(event.key) && !target.matches("audio, video");
   const box = (writes || continues) && boxFor(target);

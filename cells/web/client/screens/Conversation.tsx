@@ -34,7 +34,7 @@ import { InlineMrkdwn } from "../text/Mrkdwn";
 import { Button, IconButton } from "../ui/controls";
 import { Icon } from "../ui/Icon";
 import { t, tx } from "../ui/i18n";
-import { reporting, show } from "../ui/overlay";
+import { reporting, show, toast } from "../ui/overlay";
 import { Splitter } from "../ui/Splitter";
 import { Empty, useLoaded } from "../ui/states";
 import { Header } from "./ConversationHeader";
@@ -53,6 +53,13 @@ const THREAD_PX_MAX = 1200;
 
 const canWrite = (of: Conversation) => of.isMember && !of.info?.is_archived;
 
+/** Browsers list a folder as a file, which then cannot be read. */
+function droppedFiles({ items }: DataTransfer): File[] {
+  const files = [...items].filter((item) => !item.webkitGetAsEntry()?.isDirectory);
+  if (files.length < items.length) toast(t("A folder cannot be attached. Attach its files, or a ZIP file of it."));
+  return files.flatMap((item) => item.getAsFile() ?? []);
+}
+
 /** A pane that attaches dropped files to its draft. */
 export function DropZone({
   list,
@@ -68,7 +75,7 @@ export function DropZone({
     if (!isEnabled || !event.dataTransfer?.types.includes("Files")) return;
     event.preventDefault();
     setOver(event.type === "dragover");
-    if (event.type === "drop") attachFiles(list, event.dataTransfer.files);
+    if (event.type === "drop") attachFiles(list, droppedFiles(event.dataTransfer));
   };
   return (
     // biome-ignore lint/a11y/noStaticElementInteractions: the attach button does the same for keyboards.

@@ -3,7 +3,7 @@
 import { ArrowDownToLine, Bot, UserPlus } from "lucide";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { api, myId, session, web } from "../state/http";
+import { api, myId, session, token, web } from "../state/http";
 import { prefs, savePrefs } from "../state/prefs";
 import { isOwner } from "../state/rights";
 import { navigate } from "../state/router";
@@ -28,10 +28,18 @@ export function firstRunStep(): Step {
   return session.value?.team.name === FIRST_WORKSPACE && displayName(myId()) === FIRST_OWNER ? "names" : "done";
 }
 
-async function saveNames({ person = "", workspace = "" }: Record<string, string>): Promise<void> {
+async function saveNames({ person = "", handle = "", workspace = "" }: Record<string, string>): Promise<void> {
   // Without a stored step, the first change of a name would end the steps, even if the second one fails.
   await goTo("names");
-  // The user name and the domain stay, because commands, bookmarks and password managers have them.
+
+  // This comes first, because it is the likeliest to be refused.
+  const name = handle.trim().replace(/^@/, "");
+  if (name && name !== session.peek()?.user.name) {
+    await web("admin/user.rename", { user: myId(), handle: name });
+    await Promise.all([token(true), refreshUser(myId())]);
+  }
+
+  // The domain stays, because commands, bookmarks and password managers have it.
   if (workspace.trim()) await web("admin/workspace.rename", { name: workspace, keep_domain: true });
   if (person.trim()) {
     await api("users.profile.set", { profile: { real_name: person.trim() } });
@@ -48,10 +56,18 @@ function Names(): JSX.Element {
       <Form submit={t("Continue")} onSubmit={saveNames}>
         <Field label={t("Your name")} name="person" autocomplete="name" />
         <Field
+          label={t("User name")}
+          name="handle"
+          defaultValue={user?.name}
+          autocomplete="username"
+          autocapitalize="none"
+          hint={t("For signing in and @mentions. No spaces.")}
+        />
+        <Field
           label={t("Name of your company or team")}
           name="workspace"
           autocomplete="organization"
-          hint={t("You still sign in to “{domain}” as “{name}”.", { domain: team?.domain, name: user?.name })}
+          hint={t("You still sign in to “{domain}”.", { domain: team?.domain })}
         />
       </Form>
       <button type="button" class="text-button" onClick={() => reporting(goTo("offers"))}>

@@ -7,7 +7,7 @@ import { MessageBody } from "../messages/MessageBody";
 import { authorName } from "../messages/MessageRow";
 import { Filters } from "../search/Filters";
 import { Names } from "../search/Names";
-import { searchPath } from "../search/query";
+import { searchPath, withIsoDates } from "../search/query";
 import { SearchBox } from "../search/SearchBox";
 import { conversation, label } from "../state/conversations";
 import { api } from "../state/http";
@@ -16,7 +16,7 @@ import { pagePositions } from "../state/positions";
 import { address, navigate, permalink, type Route } from "../state/router";
 import { Button, Tabs } from "../ui/controls";
 import { dateAndTime } from "../ui/format";
-import { t, tn, tx } from "../ui/i18n";
+import { locale, t, tn, tx } from "../ui/i18n";
 import { closeOverlay } from "../ui/overlay";
 import { Empty, useLoaded } from "../ui/states";
 import { PageHeader } from "./PageHeader";
@@ -52,10 +52,13 @@ async function readPage(args: object): Promise<Reply> {
   }
 }
 
-/** A click anywhere on a card follows its link, unless it is for another control or ends a selection. */
-function followLink({ target, currentTarget }: MouseEvent): void {
-  if ((target as Element).closest("a, button, input, select, audio, video") || !getSelection()?.isCollapsed) return;
-  (currentTarget as Element).querySelector<HTMLElement>(".message-header > a")?.click();
+/** Returns whether a click on a card opens it. One that is for a control or ends a selection does not. */
+export const opensCard = ({ target }: MouseEvent): boolean =>
+  !(target as Element).closest("a, button, input, label, select, audio, video, .editor") &&
+  getSelection()?.isCollapsed !== false;
+
+function followLink(event: MouseEvent): void {
+  if (opensCard(event)) (event.currentTarget as Element).querySelector<HTMLElement>(".message-header > a")?.click();
 }
 
 /** A message outside its list, with a link to it. */
@@ -123,7 +126,8 @@ function ResultPage(asked: Asked) {
   const { query, sort, page } = asked;
   const root = useRef<HTMLDivElement>(null);
   const onPage = (wanted: number): void => navigate(pathOf({ ...asked, page: wanted }), true);
-  const args = { query, page, count: PAGE_RESULTS, sort, highlight: true, include_public: true };
+  const dated = withIsoDates(query, locale ?? navigator.language);
+  const args = { query: dated, page, count: PAGE_RESULTS, sort, highlight: true, include_public: true };
   const { value, placeholder } = useLoaded(() => readPage(args), []);
   useLayoutEffect(() => void (root.current && value && highlight(root.current, query, value.messages)));
   useLayoutEffect(() => {

@@ -1,5 +1,6 @@
 // The screens outside a workspace: signing in, a forgotten password, invitations and verifying an address.
 
+import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { type RequestError, retrying, type Session, web } from "../state/http";
 import { Field, Form } from "../ui/controls";
@@ -11,6 +12,8 @@ import { SsoButton } from "./SingleSignOn";
 import { signedInWorkspaces, WorkspaceList } from "./WorkspaceMenu";
 
 export { Card, proceed };
+
+const USER_NAME_CHARS_MAX = 80;
 
 type Person = { name: string; real_name?: string };
 type Info = { workspace: string | null; has_mail: boolean };
@@ -152,6 +155,44 @@ function RequestInvitation({ code, domains }: { code: string; domains: string[] 
   );
 }
 
+/** Returns a user name such as `ada.king`. */
+const asUserName = (text: string): string =>
+  (
+    text
+      .normalize("NFKC")
+      .toLowerCase()
+      .replace(/['’]/g, "")
+      .match(/[\p{L}\p{M}\p{N}_-]+/gu) ?? []
+  )
+    .join(".")
+    .slice(0, USER_NAME_CHARS_MAX);
+
+/** The user name follows the address, or else the full name, until the person changes it. */
+function NameFields({ email = "" }: { email?: string }): JSX.Element {
+  const [fullName, setFullName] = useState("");
+  const [chosen, setChosen] = useState<string>();
+  return (
+    <>
+      <Field
+        label={t("Full name")}
+        name="real_name"
+        autocomplete="name"
+        onInput={({ currentTarget }) => setFullName(currentTarget.value)}
+      />
+      <Field
+        label={t("User name")}
+        name="name"
+        required
+        autocomplete="username"
+        autocapitalize="none"
+        hint={t("For signing in and @mentions. No spaces.")}
+        value={chosen ?? asUserName(email?.split(/[+@]/)[0] || fullName)}
+        onInput={({ currentTarget }) => setChosen(currentTarget.value)}
+      />
+    </>
+  );
+}
+
 export function AcceptInvitation({ code }: { code: string }) {
   type Invitation = { inviter: Person | null; email?: string; domains?: string[]; sso_required?: boolean };
   const { value, placeholder } = useChecked<Invitation>("invitation/check", code);
@@ -175,15 +216,7 @@ export function AcceptInvitation({ code }: { code: string }) {
         <RequestInvitation code={code} domains={value.domains} />
       ) : (
         <Form submit={t("Join")} onSubmit={(values) => web("invitation/accept", { ...values, code }).then(proceed)}>
-          <Field label={t("Full name")} name="real_name" autocomplete="name" />
-          <Field
-            label={t("User name")}
-            name="name"
-            required
-            autocomplete="username"
-            autocapitalize="none"
-            hint={t("For signing in and @mentions. No spaces.")}
-          />
+          <NameFields email={value.email} />
           <NewPassword label={t("Password")} hint="" />
         </Form>
       )}

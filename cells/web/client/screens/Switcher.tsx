@@ -109,7 +109,9 @@ function candidates(all: Conversation[], query: string, typed: string, choose: (
 
 export function Switcher() {
   const [query, setQuery] = useState("");
-  const typed = query.replace(/^[#@]/, "");
+  // An input method writes wide Latin letters and signs, or narrow kana.
+  const plain = query.normalize("NFKC");
+  const typed = plain.replace(/^[#@]/, "");
   // While the server creates the conversation with this person, the field takes the start of the message.
   const [recipient, setRecipient] = useState("");
   const start = useRef("");
@@ -133,7 +135,7 @@ export function Switcher() {
   findChannels(typed);
   // A message that arrives meanwhile must not change the choice that Enter opens.
   const all = useMemo(byRelevance, [conversations().length]);
-  const matches = candidates(all, query, typed, choose)
+  const matches = candidates(all, plain, typed, choose)
     .map(({ names, isGroup, choice }) => ({ choice, rank: bestMatch(names, typed) + (isGroup ? GROUP_PENALTY : 0) }))
     .filter(({ rank }) => rank < Infinity)
     .sort((a, b) => a.rank - b.rank)

@@ -2,6 +2,7 @@
 
 import type { ComponentChild, ComponentChildren } from "preact";
 import { render } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { forgetCopy } from "../state/copies";
 import { type Session, web } from "../state/http";
 import { address } from "../state/router";
@@ -24,12 +25,14 @@ interface CardProps {
 }
 
 export function Card({ title, offersLanguages, children }: CardProps) {
+  const card = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => card.current?.querySelector<HTMLElement>("input:not([hidden])")?.focus(), [title]);
   return (
     <main class="entrance">
       <div class="brand">
         <img src="/icon.svg" alt="" width={36} height={36} /> Waggle
       </div>
-      <div class="entrance-card">
+      <div ref={card} class="entrance-card">
         {title && <h1>{title}</h1>}
         {children}
       </div>

@@ -36,3 +36,22 @@ export function openFilter(query: string): { before: string; name: string; value
   const [, before = "", name, value = ""] = query.match(/^(.*\s-?|-?)([a-z]+):(@[^:]*[^:\s]|[^\s:]*)$/i) ?? [];
   return name ? { before, name: name.toLowerCase(), value } : undefined;
 }
+
+const DATE_FILTER = /^(-?(?:before|after|on|during):)(\d\d?)([./])(\d\d?)\3(\d{4})$/i;
+const MONTHS = 12;
+
+/** Rewrites dates such as `01/03/2027` in the locale's order as `2027-03-01`. The server would read the month first. */
+export function withIsoDates(query: string, locale: string): string {
+  const parts = new Intl.DateTimeFormat(locale).formatToParts().map(({ type }) => type);
+  const putsDayFirst = parts.indexOf("day") < parts.indexOf("month");
+
+  return query.replace(TERM, (term) => {
+    const [, filter, first = "", , second = "", year] = term.normalize("NFKC").match(DATE_FILTER) ?? [];
+    if (!filter) return term;
+
+    // A number that can be no month decides by itself.
+    const isDayFirst = Number(first) > MONTHS || (putsDayFirst && Number(second) <= MONTHS);
+    const [month, day] = isDayFirst ? [second, first] : [first, second];
+    return `${filter}${year}-${month.padStart(2, "0")}-${day.padStart(2, "0")}`;
+  });
+}

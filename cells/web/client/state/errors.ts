@@ -1,6 +1,6 @@
 // Sentences for the error codes that people can run into.
 
-import { t } from "../ui/i18n";
+import { language, t } from "../ui/i18n";
 import { RequestError } from "./http";
 
 const CHECK_FIRST = t("If you were changing something, it may have taken effect. Check before you try again.");
@@ -86,11 +86,13 @@ export function explain(error: unknown): string {
 
 /**
  * Drops the server's sentence if this file has one for the code. Without a more exact one, the server explains a code
- * as it would for a sign-in, where `name_taken` is about a user name. It does name what was not found.
+ * as it would for a sign-in, where `name_taken` is about a user name. It does name what was not found, but only in English.
  */
 export function withOwnSentence(error: unknown): unknown {
-  const isKnown = error instanceof RequestError && error.code in SENTENCES && !error.code.endsWith("_not_found");
-  return isKnown ? new RequestError(error.code) : error;
+  if (!(error instanceof RequestError)) return error;
+  if (!error.code.endsWith("_not_found")) return error.code in SENTENCES ? new RequestError(error.code) : error;
+  if (language === "en") return error;
+  return new RequestError(error.code, SENTENCES[error.code] ?? t("That no longer exists. Reload the page."));
 }
 
 /** Explains why a post or an edit failed. The only permission that applies to its text is for mentions. */

@@ -25,9 +25,15 @@ export function languageOf(tag: unknown): string | undefined {
   return Object.keys(LANGUAGES).find((known) => known.split("-")[0] === primary);
 }
 
-/** Returns the first of the browser's languages that has a catalogue. */
-export const browserLanguage = (): string | undefined =>
-  attempt(() => navigator.languages.map(languageOf).find(Boolean));
+/** Returns the first of these languages that has a catalogue. */
+export function firstLanguage(tags: readonly string[]): string | undefined {
+  // Chrome adds a bare `zh` after `zh-TW`. That is no request for Simplified Chinese.
+  const isImplied = (tag: string, index: number): boolean =>
+    /^zh$/i.test(tag) && tags.slice(0, index).some((earlier) => /^zh-/i.test(earlier));
+  return tags.map((tag, index) => (isImplied(tag, index) ? undefined : languageOf(tag))).find(Boolean);
+}
+
+export const browserLanguage = (): string | undefined => attempt(() => firstLanguage(navigator.languages));
 
 export const deviceChoice = (): string | undefined => languageOf(attempt(() => localStorage.getItem(KEY)));
 

@@ -55,7 +55,12 @@ export interface Message {
   /** The parent of a reply. */
   threadUs?: number;
   isBroadcast?: boolean;
+  /** In the order of their first use. */
   reactions?: Reaction[];
+  /** Whether an emoji that is not in `reactions` may have a place among them. */
+  hasRemovedReactions?: boolean;
+  /** Whether it announces a reminder. */
+  isReminder?: boolean;
   replies?: { count: number; users: string[]; latestUs: number };
   /** Why a pending message could not be sent. */
   failure?: string;
@@ -92,6 +97,7 @@ export interface SlackMessage {
   streaming_state?: string;
   thread_ts?: string;
   reactions?: Reaction[];
+  has_removed_reactions?: boolean;
   reply_count?: number;
   reply_users?: string[];
   latest_reply?: string;
@@ -167,6 +173,8 @@ export function fromSlack(message: SlackMessage): Message {
     threadUs: threadUs && threadUs !== us ? threadUs : undefined,
     isBroadcast: subtype === "thread_broadcast",
     reactions: message.reactions,
+    hasRemovedReactions: message.has_removed_reactions,
+    isReminder: subtype === "reminder_add" || undefined,
     replies: count
       ? { count, users: message.reply_users ?? [], latestUs: toUs(message.latest_reply ?? "0") }
       : undefined,
@@ -198,6 +206,7 @@ export function fromContent(content: Content = {}) {
     isAgentStart: object(object(content).origin).subtype === AGENT_START,
     isAction: content.me,
     isLiteral: content.literal,
+    isReminder: content.reminder,
     writtenUs: Number(content.writtenUs ?? 0) || undefined,
     isStreaming: content.streaming,
   };
@@ -246,9 +255,17 @@ export function withReaction(message: Message, name: string, user: string, isAdd
   const users = isAdded ? [...before.users, user] : before.users.filter((other) => other !== user);
   const after = { name, users, count: before.count + (isAdded ? 1 : -1) };
   const all = before.count ? reactions.map((other) => (other === before ? after : other)) : [...reactions, after];
-  // The server lists them by name, so any other order would change with a reload.
-  all.sort((a, b) => (a.name < b.name ? -1 : 1));
-  return { ...message, reactions: all.filter((reaction) => reaction.count > 0) };
+  const hasRemovedReactions = message.hasRemovedReactions || after.count === 0;
+  return { ...message, hasRemovedReactions, reactions: all.filter((reaction) => reaction.count > 0) };
+}
+
+/** Orders a message's reactions like these. Newer ones stay at the end. */
+export function withReactionOrder(message: Message, ordered: Reaction[]): Message {
+  const place = ({ name }: Reaction): number => {
+    const index = ordered.findIndex((other) => other.name === name);
+    return index < 0 ? ordered.length : index;
+  };
+  return { ...message, reactions: message.reactions?.toSorted((a, b) => place(a) - place(b)) };
 }
 
 /** Counts a reply in its parent, unless the parent already includes it. */

@@ -15,6 +15,7 @@ import { shareFiles } from "./shareFiles";
 import { load, namesStartingWith, save } from "./storage";
 import { type Timeline, timeline, timelinesOf } from "./timeline";
 import { detach, moveUploads, uploadsOf } from "./uploads";
+import { rememberWithdrawn, removeIfWithdrawn, searchWithdrawn } from "./withdrawn";
 
 /** How long another tab's entry is left to that tab, which may have been closed. */
 const TAKE_OVER_MS = 2000;
@@ -22,8 +23,6 @@ const TAKE_OVER_MS = 2000;
 const POSTS = "pending:";
 const CHANGES = "change:";
 const SHARES = "share:";
-/** The number of withdrawn posts that are remembered. */
-const WITHDRAWN_MAX = 1000;
 /** After these errors of the Web API, a message may have been posted. */
 const IN_DOUBT = ["unreachable", "internal_error", "idempotency_key_too_old"];
 /** These refusals of a reaction or deletion leave nothing to do. */
@@ -56,8 +55,6 @@ export const unsent = computed(() => pending.value.filter(({ seq }) => !seq));
 const changes = computed(() => (pending.value.some(({ change }) => change) ? pending.value : undefined));
 /** The keys for which this tab awaits an answer. */
 const inFlight = new Map<string, AbortController>();
-/** The keys of posts that the user has taken back. An earlier attempt may have reached the server. */
-const withdrawn = new Set<string>();
 
 export const channelOf = ({ post, change }: Pending): string => (post ? post.channel : change.channel);
 const nameOf = ({ post, fileCount, key }: Pending): string => (fileCount ? SHARES : post ? POSTS : CHANGES) + key;
@@ -77,11 +74,14 @@ export function discardPending(key: string): void {
   for (const one of timelinesOf(channelOf(entry))) one.changes.now();
 }
 
-/** Cancels a post. If it turns out that the server already had it, this page deletes it. */
+const deletePost = (channel: string, targetUs: number): void => void sendChange({ kind: "delete", channel, targetUs });
+
+/** Cancels a post. If it turns out that the server already had it, it is deleted there. */
 export function withdraw(key: string): void {
-  if (withdrawn.size >= WITHDRAWN_MAX) withdrawn.clear();
-  withdrawn.add(key);
+  const entry = find(key);
+  if (entry?.post) rememberWithdrawn(key, entry.post.channel, entry.afterUs);
   discardPending(key);
+  searchWithdrawn(deletePost);
 }
 
 function show(entry: Pending): void {
@@ -178,7 +178,7 @@ export function retryPending(key: string): void {
 export function settlePending(channel: string, event?: LogEvent): void {
   if (event?.sender === myId()) {
     discardPending(event.key ?? "");
-    if (withdrawn.delete(event.key ?? "")) void sendChange({ kind: "delete", channel, targetUs: Number(event.us) });
+    removeIfWithdrawn(channel, event, deletePost);
   }
   const reached = Number(event?.seq ?? Infinity);
   for (const one of pending.peek())
@@ -200,7 +200,11 @@ export function startPending(): void {
   const names = [POSTS, CHANGES, SHARES].flatMap(namesStartingWith);
   names.flatMap((name) => load<Pending>(name) ?? []).forEach(show);
   deliverAll();
-  client().on("state", (state) => state === "online" && deliverAll());
+  client().on("state", (state) => {
+    if (state !== "online") return;
+    deliverAll();
+    searchWithdrawn(deletePost);
+  });
   addEventListener("storage", followOtherTab);
   // If storage is full or forbidden, this page has the only copy.
   addEventListener("beforeunload", (event) => {

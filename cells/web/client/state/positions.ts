@@ -1,13 +1,24 @@
-// How far the user had scrolled in the lists that they have left.
+// How far the user had scrolled in the lists that they have left. A reload keeps that.
 
 import { entryId } from "../ui/back";
-import { hasReturned } from "./router";
+import { attempt } from "./copies";
+import { hasReturned, isReloaded } from "./router";
 
 const POSITIONS_MAX = 500;
 
 class Positions<Position> {
   /** Least recently saved first. */
-  private readonly saved = new Map<string, Position>();
+  private readonly saved: Map<string, Position>;
+
+  constructor(storageKey: string) {
+    const stored = isReloaded ? attempt(() => JSON.parse(sessionStorage.getItem(storageKey) ?? "[]")) : undefined;
+    this.saved = new Map(stored);
+
+    const store = (): void => attempt(() => sessionStorage.setItem(storageKey, JSON.stringify([...this.saved])));
+    // A phone may discard a hidden page without a further event.
+    globalThis.document?.addEventListener("visibilitychange", store);
+    globalThis.addEventListener?.("pagehide", store);
+  }
 
   save(name: string, position: Position): void {
     for (const key of [name, `${name} ${entryId()}`]) {
@@ -24,7 +35,7 @@ class Positions<Position> {
     return this.saved.get(name);
   }
 
-  /** After Back or Forward, returns the position that the list had in this entry of the history. */
+  /** After Back, Forward or a reload, returns the position that the list had in this entry of the history. */
   onReturn(name: string): Position | undefined {
     return hasReturned() ? this.saved.get(`${name} ${entryId()}`) : undefined;
   }
@@ -41,6 +52,6 @@ export const listName = ({ channel, threadUs }: { channel: string; threadUs: num
   `${channel}/${threadUs}`;
 
 /** By `listName`. */
-export const readingPositions = new Positions<ReadingPosition>();
+export const readingPositions = new Positions<ReadingPosition>("waggle:reading-positions");
 /** In pixels, by the page's name. */
-export const pagePositions = new Positions<number>();
+export const pagePositions = new Positions<number>("waggle:page-positions");

@@ -17,16 +17,26 @@ export interface Route {
 }
 
 export const address = signal(new URL(location.href));
-/** Whether the window has the width of a phone. `styles/narrow.css` has the same limit. */
+/** Whether the window is a phone's, upright or on its side. `styles/narrow.css` has the same limits. */
 export const isNarrow = signal(false);
-const NARROW = "(max-width: 720px)";
+const NARROW = "(max-width: 720px), (pointer: coarse) and (max-width: 959px) and (max-height: 500px)";
 /** The address at which a phone shows the list of conversations. */
 export const LIST_PATH = "/client";
 /** The pages that a phone has as tabs beside that list. */
-export const TAB_PAGES = ["unreads", "threads", "activity", "search"];
+export const TAB_PAGES = ["direct", "threads", "activity", "search"];
 /** Whether a phone shows the list of the administration's pages. */
 export const isPageListOpen = signal(false);
-let isReturn = false;
+/** Whether the page was loaded again, so that it continues where the user was. */
+export const isReloaded = ["reload", "back_forward"].includes(
+  (performance.getEntriesByType("navigation" as never)[0] as PerformanceNavigationTiming | undefined)?.type ?? "",
+);
+let isReturn = isReloaded;
+/** Returns the user's answer if they must be asked before the page changes. */
+let confirmLeaving: (() => Promise<boolean> | undefined) | undefined;
+
+export function guardLeaving(guard: typeof confirmLeaving): void {
+  confirmLeaving = guard;
+}
 
 export const route = computed((): Route => {
   const { pathname, searchParams } = address.value;
@@ -44,7 +54,7 @@ export const route = computed((): Route => {
 /** Whether a narrow screen shows the sidebar instead of the page. */
 export const isSidebarOpen = computed(() => isNarrow.value && (isPageListOpen.value || route.value.page === "home"));
 
-/** Returns whether Back or Forward has led to the current address. */
+/** Returns whether Back, Forward or a reload has led to the current address. */
 export const hasReturned = (): boolean => isReturn;
 
 function arrive(byReturn: boolean): void {
@@ -54,8 +64,23 @@ function arrive(byReturn: boolean): void {
 }
 
 export function navigate(path: string, replace = false): void {
-  writeHistory(path, replace);
-  arrive(false);
+  const go = (): void => {
+    writeHistory(path, replace);
+    arrive(false);
+  };
+  const answer = path === address.peek().pathname ? undefined : confirmLeaving?.();
+  if (answer) void answer.then((isYes) => isYes && go());
+  else go();
+}
+
+/** Back and Forward cannot be prevented, so a user who stays gets the old address back. */
+async function followHistory(): Promise<void> {
+  const { href, pathname, search } = address.peek();
+  if (href === location.href) return;
+
+  const answer = confirmLeaving?.();
+  if (answer && !(await answer)) writeHistory(pathname + search, false);
+  else arrive(true);
 }
 
 /** Leaves the current page for the one that contains it, so that Back does not lead here again. */
@@ -85,9 +110,7 @@ export function startRouter(): void {
     writeHistory(LIST_PATH, true);
     writeHistory(pathname + search, false);
   }
-  addEventListener("popstate", () => {
-    if (address.peek().href !== location.href) arrive(true);
-  });
+  addEventListener("popstate", followHistory);
   addEventListener("click", (event) => {
     const link = (event.target as Element).closest?.("a");
     if (!link || event.defaultPrevented || event.ctrlKey || event.metaKey || event.shiftKey) return;

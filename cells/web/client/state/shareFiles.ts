@@ -29,6 +29,7 @@ async function complete({ key, post, fileCount }: Share, abort: AbortSignal): Pr
   const args = {
     channel_id: post.channel,
     thread_ts: post.threadUs ? toTs(post.threadUs) : undefined,
+    reply_broadcast: post.replyBroadcast || undefined,
     initial_comment: post.content.text,
     blocks: post.content.blocks,
     files: ids.map((id) => ({ id })),

@@ -6,6 +6,7 @@ import { agentOf } from "./agents";
 import { dropModal, ensureOffers, keepModal, outdateOffers, refreshOffers } from "./apps";
 import { adoptBoot, type Boot } from "./boot";
 import { startCalls } from "./calls";
+import { localZone } from "./clock";
 import { client, connect } from "./connection";
 import {
   addConversation,
@@ -223,6 +224,7 @@ function listen(client: Client): void {
     for (const id of undescribedConversations()) inBackground(refreshConversation(id));
     for (const one of timelines()) if (one.error) void one.open();
   });
+  localZone.subscribe(() => client.state === "online" && inBackground(reportZone()));
   startDrafts();
   // Waiting messages need their files.
   startUploads();

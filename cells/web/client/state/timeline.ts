@@ -12,6 +12,7 @@ import {
   type SlackMessage,
   toTs,
   withReaction,
+  withReactionOrder,
   withReply,
 } from "./message";
 import { isPassing } from "./refresher";
@@ -211,12 +212,28 @@ export class Timeline {
         ({ us, replies }) => replies && { us, replies, user: "", text: "", kind: "tombstone" },
       );
     } else if (reaction) {
+      if (reacted) this.placeReaction(Number(reacted.targetUs), reacted.name);
       this.update(Number(reaction.targetUs), (old) => withReaction(old, reaction.name, sender, Boolean(reacted)));
     } else if (itemDropped?.kind === "ITEM_KIND_SHARED_FILE" && itemDropped.id) {
       const [id, us] = itemDropped.id.split(":");
       const dropped = (old: Message) => old.files?.map((file) => (file.id === id ? { ...file, path: "" } : file));
       this.update(Number(us), (old) => ({ ...old, files: dropped(old) }));
     }
+  }
+
+  /** A reaction that was removed returns to its old place, which only the server knows. */
+  private placeReaction(us: number, name: string): void {
+    const { hasRemovedReactions, reactions = [] } = this.find(us) ?? {};
+    if (!hasRemovedReactions || reactions.length === 0 || reactions.some((one) => one.name === name)) return;
+
+    api<{ message: SlackMessage }>("reactions.get", { channel: this.channel, timestamp: toTs(us) }).then(
+      ({ message }) => {
+        this.update(us, (old) => withReactionOrder(old, message.reactions ?? []));
+        this.changes.soon();
+      },
+      // It then stays at the end until the next load.
+      () => {},
+    );
   }
 
   /** An edit has neither the reply's thread nor its reactions, so the channel reads the reply. */

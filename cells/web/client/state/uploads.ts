@@ -31,8 +31,8 @@ interface StoredUpload {
 
 export interface Upload extends StoredUpload {
   id: string;
-  /** Present in the tab that has attached the file. */
-  file?: File;
+  /** The content, in the tab that has attached the file. */
+  file?: Promise<Blob>;
   /** Whether IndexedDB has the content. */
   isStored?: boolean;
   /** From 0 to 1. */
@@ -52,6 +52,25 @@ export const failedUpload = (): RequestError =>
   new RequestError("upload_failed", t("A file did not upload. Remove it or attach it again."));
 export const missingFile = (): RequestError =>
   new RequestError("upload_failed", t("This browser no longer has the file. Attach it again."));
+
+const unreadableFile = (): RequestError =>
+  new RequestError("upload_failed", t("The file cannot be read. It is a folder, or it has been changed or moved."));
+
+/** Browsers read a file only while it is unchanged on the disk. */
+const isReadable = (content: Blob): Promise<boolean> =>
+  content
+    .slice(0, 1)
+    .arrayBuffer()
+    .then(
+      () => true,
+      () => false,
+    );
+
+/** Returns a copy that outlasts a change of the original. A file that is too large or unreadable stays as it is. */
+async function copyOf(file: File): Promise<Blob> {
+  const bytes = file.size <= STORED_BYTES_MAX && (await file.arrayBuffer().catch(() => undefined));
+  return bytes ? new Blob([bytes], { type: file.type }) : file;
+}
 
 function store({ id, draft, name, size, addedMs, fileId }: Upload): void {
   const stored: StoredUpload = { draft, name, size, addedMs, fileId };
@@ -74,9 +93,12 @@ async function transfer(upload: Upload): Promise<string> {
   if (known) return known;
   const content = await contentOf(upload);
   if (!content) throw missingFile();
+  if (!(await isReadable(content))) throw unreadableFile();
   const args = { filename: upload.name, length: upload.size };
   const target = await api<{ upload_url: string; file_id: string }>("files.getUploadURLExternal", args);
-  await send(target.upload_url, content, upload.progress, upload.abort.signal);
+  await send(target.upload_url, content, upload.progress, upload.abort.signal).catch(async (error) => {
+    throw (await isReadable(content)) ? error : unreadableFile();
+  });
   upload.abort.signal.throwIfAborted();
   upload.fileId = target.file_id;
   store(upload);
@@ -107,12 +129,12 @@ const startUpload = (upload: Upload): void => void uploaded(upload).catch(() => 
 export function attach(draft: string, file: File): void {
   const addedMs = Math.max(Date.now(), (uploads.peek().at(-1)?.addedMs ?? 0) + 1);
   const upload = show(newKey(), { draft, name: file.name, size: file.size, addedMs });
-  upload.file = file;
+  upload.file = copyOf(file);
   // The record comes first, because a starting tab removes content that has none.
   store(upload);
   if (load(PREFIX + upload.id) && file.size <= STORED_BYTES_MAX) {
-    void storeFile(upload.id, file).then((isStored) => {
-      upload.isStored = isStored;
+    void upload.file.then(async (content) => {
+      if (!upload.abort.signal.aborted) upload.isStored = await storeFile(upload.id, content);
     });
   }
   startUpload(upload);

@@ -35,6 +35,10 @@ test("an address keeps the brackets that it has opened, and a final underscore",
     ["資料はhttps://a.example/東京。確認してください", "https://a.example/東京"],
     ["資料（https://a.example/b）を確認", "https://a.example/b"],
     ["«https://a.example/b»", "https://a.example/b"],
+    ["https://a.exampleを見て、次へ", "https://a.example"],
+    ["http://a.example:8080에서.", "http://a.example:8080"],
+    ["https://www.a茶.example/C言語"],
+    ["https://a.コム"],
     ["https://...", ""],
   ]) {
     const match = text.match(BARE_URL);

@@ -8,8 +8,19 @@ const OPENING: Record<string, string> = { ")": "(", "]": "[" };
 const OPEN_ITALICS = /(?<![\p{L}\p{N}_])_(?!\s)(?:[^_\n]|(?<=[\p{L}\p{N}])_(?=[\p{L}\p{N}]))*$/u;
 const ITALICS_CHARS_MAX = 1000;
 
-/** Japanese and Chinese have no space after a sentence, so their punctuation ends an address. Quotes do too. */
-const END = String.raw`\s<>\x60。、，！？；：「」『』（）【】《》«»“”`;
+/** The letters of Japanese, Chinese and Korean, which may follow an address without a space. */
+export const ATTACHED_LETTER = /[\u3040-\u9fff\uac00-\ud7a3\uff66-\uff9f]/;
+/** Such letters after a host's last label or port. Within a path, they may belong to the address. */
+const WORDS_AFTER_HOST = new RegExp(
+  String.raw`(?<=^(?:https?://)?[\w-]+[.:][\w.:-]*[a-z\d])${ATTACHED_LETTER.source}(?![^/?#]*\.[^./?#]).*`,
+  "i",
+);
+
+/**
+ * Japanese and Chinese have no space after a sentence, so their punctuation ends an address. Quotes do too, and the
+ * invisible `NAME_STOP`.
+ */
+const END = String.raw`\s<>\x60\u2060。、，！？；：「」『』（）【】《》«»“”`;
 
 /** A bar belongs to an address, unless one or a `<` comes before it: in a table's row, or in `<address|label>`. */
 const upToSpace = (start: string): string => `(?:(?<=[<|])${start}[^${END}|]+|${start}[^${END}]+)`;
@@ -28,7 +39,8 @@ export const EMAIL =
  * Returns the address at the start of a match in `text`, or "" if only punctuation follows its scheme. A final bracket
  * belongs to the address if the address has opened it, and a final underscore unless it ends italics.
  */
-export function addressIn(match: string, text = "", index = 0): string {
+export function addressIn(found: string, text = "", index = 0): string {
+  const match = ATTACHED_LETTER.test(found) ? found.replace(WORDS_AFTER_HOST, "") : found;
   const counts = new Map<string, number>();
   const count = (char: string): number => counts.get(char) ?? 0;
   for (const char of match) counts.set(char, count(char) + 1);

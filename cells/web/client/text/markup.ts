@@ -4,13 +4,14 @@ import { conversation } from "../state/conversations";
 import { usergroup } from "../state/usergroups";
 import { displayName, user } from "../state/users";
 import { t } from "../ui/i18n";
-import { addressIn, BARE_URL } from "./addresses";
+import { ATTACHED_LETTER, addressIn, BARE_URL } from "./addresses";
 import { EVERYONE, knownName, lookUp, queriesFor, SPACED } from "./names";
+import { asPasted } from "./pasted";
 
 export const REFERENCE = /<([^<>\n]+)>/g;
 /** The parentheses of an address in `[label](address)` may be nested this deeply. */
 const PARENTHESES_DEPTH_MAX = 12;
-/** An invisible character that keeps a handle and the words after it from being read as a longer name. */
+/** An invisible character that keeps the words after a handle or an address from being read as a part of it. */
 export const NAME_STOP = "\u2060";
 const NAME_CHARS_MAX = 100;
 
@@ -71,7 +72,10 @@ const TYPED = new RegExp(
       String.raw`\[(?<label>[^[\]\n]+)\]\((?<href>(?:https?://|mailto:)(?!\))${balanced(PARENTHESES_DEPTH_MAX)})\)`,
     ),
     new RegExp(`(?<url>${BARE_URL})`),
-    new RegExp(String.raw`(?<!${SPACED})(?=(?<name>[@＠#](?!\s)[^\n@＠\x60${NAME_STOP}]{1,${NAME_CHARS_MAX}})).`, "u"),
+    new RegExp(
+      String.raw`(?<!${SPACED})(?=(?<name>[@＠#＃](?!\s)[^\n@＠\x60${NAME_STOP}]{1,${NAME_CHARS_MAX}})).`,
+      "u",
+    ),
   ]
     .map((part) => part.source)
     .join("|"),
@@ -94,11 +98,11 @@ export function toMarkup(typed: string): string {
     if (index < end) continue;
     const found = name ? knownName(name) : undefined;
     markup += escaped(typed.slice(end, index));
-    const address = url && addressIn(url, typed, index);
+    const address = url && asPasted(addressIn(url, typed, index));
     if (label && href) markup += `<${linkTarget(href)}|${escaped(label)}>`;
     else markup += address ? `<${linkTarget(address)}>` : (found?.markup ?? escaped(whole));
     end = index + (found ?? (address || whole)).length;
-    if (found && typed[end] === NAME_STOP) end++;
+    if ((found || address) && typed[end] === NAME_STOP) end++;
   }
   return markup + escaped(typed.slice(end));
 }
@@ -117,7 +121,9 @@ export function toTyped(markup: string): string {
       const handle = user(target.slice(1))?.name ?? (label || target.slice(1));
       return delimited(`@${handle}`, markup.slice(at + whole.length));
     }
-    return label && !/^[#!]/.test(target) ? `[${label}](${target})` : referenceText(inside);
+    if (label && !/^[#!]/.test(target)) return `[${label}](${target})`;
+    const isJoined = /^https?:/.test(target) && ATTACHED_LETTER.test(markup.charAt(at + whole.length));
+    return referenceText(inside) + (isJoined ? NAME_STOP : "");
   };
   return unescaped(markup.replace(REFERENCE, typed));
 }

@@ -38,6 +38,8 @@ export const folded = (name: string): string =>
     .replace(OPTIONAL_SPACE, "")
     .toLowerCase();
 
+const namesChannel = (typed: string): boolean => /^[#＃]/.test(typed);
+
 interface Directory {
   people: SlackUser[];
   byHandle: Map<string, SlackUser>;
@@ -98,7 +100,7 @@ interface Known {
 }
 
 function knownHandle(typed: string): Known | undefined {
-  const isChannel = typed.startsWith("#");
+  const isChannel = namesChannel(typed);
   for (const handle of handlesIn(typed)) {
     const markup = reference(isChannel, handle.toLowerCase()) ?? reference(isChannel, asHandle(handle));
     if (markup) return { markup, length: 1 + handle.length };
@@ -107,7 +109,7 @@ function knownHandle(typed: string): Known | undefined {
 }
 
 const mayBePerson = (typed: string): boolean =>
-  !typed.startsWith("#") && !EVERYONE.includes(asHandle(handlesIn(typed)[0] ?? ""));
+  !namesChannel(typed) && !EVERYONE.includes(asHandle(handlesIn(typed)[0] ?? ""));
 
 /** Returns the reference for text that starts with `@`, `＠` or `#`. A full name that people share names nobody. */
 export function knownName(typed: string): Known | undefined {
@@ -138,7 +140,7 @@ export function mayContinue(typed: string): boolean {
 /** Returns the queries for what the page does not know about these texts, which each start with a sigil. */
 export function queriesFor(all: string[]): Query[] {
   const handles = all.flatMap((typed) => {
-    const sigil = typed.startsWith("#") ? "#" : "@";
+    const sigil = namesChannel(typed) ? "#" : "@";
     if (sigil === "@" && knowsAllUsers()) return [];
     const known = typed.slice(1, knownName(typed)?.length ?? 1);
     const longer = handlesIn(typed).filter((one) => one.replace(/[._-]+$/, "").length > known.length);

@@ -20,7 +20,7 @@ export function ranked<Entry>(
 ): Entry[] {
   const fold = (text: string) =>
     text
-      .normalize("NFD")
+      .normalize("NFKD")
       .replace(/[\u0300-\u036f]/g, "")
       .toLowerCase();
   const needle = fold(query.trim());

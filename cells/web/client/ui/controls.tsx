@@ -1,10 +1,11 @@
 // Buttons and form controls.
 
 import { type IconNode, Search } from "lucide";
-import type { ButtonHTMLAttributes, ComponentChildren, InputHTMLAttributes } from "preact";
+import type { ButtonHTMLAttributes, ComponentChildren, InputHTMLAttributes, JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 import { explain } from "../state/errors";
 import { Icon } from "./Icon";
+import { markSaved, noteValues } from "./unsaved";
 
 type ButtonProps = ButtonHTMLAttributes<HTMLButtonElement>;
 
@@ -55,6 +56,18 @@ export function SearchField({ label, onText, ...rest }: InputProps & { onText?: 
   );
 }
 
+/** In a long form, Enter may be pressed far above the place of the error. */
+const reveal = (element: HTMLElement | null): void =>
+  queueMicrotask(() => element?.scrollIntoView({ block: "nearest" }));
+
+export function FormError({ text }: { text: string }): JSX.Element {
+  return (
+    <p key={text} ref={reveal} class="form-error" role="alert">
+      {text}
+    </p>
+  );
+}
+
 interface FormProps {
   submit: string;
   /** The look of the submit button. */
@@ -72,23 +85,27 @@ export function Form({ submit, look = "primary", onSubmit, children }: FormProps
     setBusy(true);
     setError("");
     const values = Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value)]));
-    await onSubmit(values, form).catch((failure) => setError(explain(failure)));
+    await onSubmit(values, form).then(
+      () => markSaved(form),
+      (failure) => setError(explain(failure)),
+    );
     setBusy(false);
   };
+  // A form with a plain button starts something, and has nothing to save.
+  const note = look ? noteValues : undefined;
   return (
     <form
       class="form"
+      onFocusIn={note}
+      onPointerDownCapture={note}
+      onKeyDownCapture={note}
       onSubmit={(event) => {
         event.preventDefault();
         void run(event.currentTarget);
       }}
     >
       {children}
-      {error && (
-        <p class="form-error" role="alert">
-          {error}
-        </p>
-      )}
+      {error && <FormError text={error} />}
       <Button type="submit" look={look} aria-busy={isBusy}>
         {submit}
       </Button>

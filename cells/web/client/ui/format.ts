@@ -1,6 +1,7 @@
 // Times and quantities in the user's locale.
 
 import { computed } from "@preact/signals";
+import { localDay, localZone } from "../state/clock";
 import { prefs } from "../state/prefs";
 import { locale, t } from "./i18n";
 
@@ -12,9 +13,12 @@ export const hourCycle = computed(() => {
   return is24 === "true" ? "h23" : is24 === "false" ? "h12" : undefined;
 });
 
-/** Creating a format is slow, so each is created on its first use. */
+/** Creating a format is slow, so each is created on its first use, and again for another time zone. */
 function formatter(options: Intl.DateTimeFormatOptions) {
-  const format = computed(() => new Intl.DateTimeFormat(locale, { ...options, hourCycle: hourCycle.value }));
+  const format = computed(() => {
+    void localZone.value;
+    return new Intl.DateTimeFormat(locale, { ...options, hourCycle: hourCycle.value });
+  });
   return (us: number) => format.value.format(us / 1000);
 }
 
@@ -27,6 +31,9 @@ export const dateAndTime = formatter({ dateStyle: "medium", timeStyle: "short" }
 const dayOf = (us: number) => new Date(us / 1000).setHours(0, 0, 0, 0);
 
 export function dayName(us: number): string {
+  // The caller renders again when either changes.
+  void [localDay.value, localZone.value];
+
   const daysAgo = Math.round((dayOf(Date.now() * 1000) - dayOf(us)) / DAY_MS);
   const isThisYear = new Date(us / 1000).getFullYear() === new Date().getFullYear();
   return [t("Today"), t("Yesterday")][daysAgo] ?? (isThisYear ? thisYear : otherYear)(us);

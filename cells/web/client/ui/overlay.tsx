@@ -10,6 +10,7 @@ import { addDialogEntry } from "./back";
 import { Button, IconButton } from "./controls";
 import { Icon } from "./Icon";
 import { t } from "./i18n";
+import { hasUnsavedInput } from "./unsaved";
 
 const TOAST_MS = 5000;
 const EDGE_PX = 8;
@@ -139,7 +140,7 @@ function place(dialog: HTMLElement, anchor: DOMRect): void {
   dialog.style.setProperty("--left", `${Math.max(EDGE_PX, left)}px`);
 }
 
-/** A modal surface without a title bar. It closes on Escape, and on a press outside it. */
+/** A modal surface without a title bar. It closes on Escape, and on a press outside it unless it has input. */
 export function Layer({ label, look = "", anchor, onClose = closeOverlay, onKeyDown, children }: LayerProps) {
   const ref = useRef<HTMLDialogElement>(null);
   // On a phone, a menu is a sheet that covers the page.
@@ -172,7 +173,7 @@ export function Layer({ label, look = "", anchor, onClose = closeOverlay, onKeyD
         if (event.target !== ref.current) return;
         // The press would take the focus from the element that has just got it back.
         event.preventDefault();
-        onClose();
+        if (!hasUnsavedInput(ref.current)) onClose();
       }}
     >
       <div>{children}</div>

@@ -165,6 +165,11 @@ export class Client {
     return this.reads.query(query);
   }
 
+  /** Reads a followed channel's events in (after, after + limit], and emits none. Waits while offline. */
+  events(channel: string, after: number, limit: number): Promise<LogEvent[]> {
+    return this.reads.events(channel, after, limit);
+  }
+
   /** Tells a conversation that the user is typing, there or in a thread. Does nothing while offline. */
   typing(channel: string, threadUs = 0): void {
     if (this.state === "online") this.write({ typing: threadUs ? { channel, threadUs } : { channel } });

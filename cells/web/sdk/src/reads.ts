@@ -1,6 +1,6 @@
-// Lazy start and queries. They change nothing, so an unanswered one is sent again on the next connection.
+// Lazy start, queries and past events. They change nothing, so an unanswered one is sent again on the next connection.
 
-import type { FirstScreen, Query, Results, ServerFrame } from "./frames.js";
+import type { FirstScreen, LogEvent, Query, Results, ServerFrame } from "./frames.js";
 import { RefusedError } from "./refused.js";
 
 const WAITING_MAX = 100;
@@ -43,6 +43,19 @@ export class Reads {
     };
     const { results } = await this.add(frame);
     return { users: results?.users ?? [], channels: results?.channels ?? [] };
+  }
+
+  async events(channel: string, after: number, limit: number): Promise<LogEvent[]> {
+    const events: LogEvent[] = [];
+    // A page may have fewer events than were requested.
+    for (let last = after; last < after + limit; ) {
+      const { page } = await this.add({ range: { channel, after: last, limit: after + limit - last } });
+      const reached = Number(page?.events?.at(-1)?.seq ?? 0);
+      if (reached <= last) break;
+      events.push(...(page?.events ?? []));
+      last = reached;
+    }
+    return events;
   }
 
   connected(request: Request): void {

@@ -60,7 +60,7 @@ function elementRule(pattern: RegExp, convert: (match: RegExpMatchArray) => stri
 
 /** A name becomes an element at the first space after which it cannot grow: "@Sam " may still become "@Sam Young". */
 const mention = new InputRule(
-  /(?<!\S)[@＠#][^@＠#\ufffc]{1,100}\s$/,
+  /(?<!\S)[@＠#＃][^@＠#＃\ufffc]{1,100}\s$/,
   (state, [whole], start, end, typed) => {
     const found = !isLiteral(state, start) && !mayContinue(whole) && knownName(whole);
     const around = state.doc.nodeAt(start)?.marks ?? state.doc.resolve(end).marks();

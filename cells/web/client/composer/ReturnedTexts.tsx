@@ -1,0 +1,32 @@
+import type { JSX } from "preact";
+import { addToDraft } from "../state/drafts";
+import { t } from "../ui/i18n";
+import { asTyped } from "./lines";
+import { dismiss, type Returned, returnedTo } from "./submitted";
+
+/** Lists the commands and messages that failed while the user was writing the next one. */
+export function ReturnedTexts({ draft, onClose }: { draft: string; onClose(): void }): JSX.Element {
+  const close = (text: Returned, isWanted: boolean): void => {
+    if (isWanted) addToDraft(draft, text.written);
+    dismiss(text);
+    onClose();
+  };
+  return (
+    <>
+      {returnedTo(draft).map((text) => (
+        <div key={text.id} class="returned-text" role="alert">
+          <p class="grow">
+            <bdi>{asTyped(text.written)}</bdi>
+            <small class="field-error">{text.reason}</small>
+          </p>
+          <button type="button" class="text-button" onClick={() => close(text, true)}>
+            {t("Edit")}
+          </button>
+          <button type="button" class="text-button" onClick={() => close(text, false)}>
+            {t("Discard")}
+          </button>
+        </div>
+      ))}
+    </>
+  );
+}

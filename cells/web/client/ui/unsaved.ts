@@ -1,0 +1,18 @@
+// Knows which forms have input that has not been submitted.
+
+/** Each form's values when the user turned to it. A form that loads or resets its own values is therefore unchanged. */
+const valuesBefore = new WeakMap<HTMLFormElement, string>();
+
+const valuesOf = (form: HTMLFormElement): string => JSON.stringify([...new FormData(form)]);
+
+/** Call it before each action of the user's in a form. */
+export function noteValues({ currentTarget: form }: { currentTarget: HTMLFormElement }): void {
+  if (!valuesBefore.has(form)) valuesBefore.set(form, valuesOf(form));
+}
+
+export const markSaved = (form: HTMLFormElement): void => void valuesBefore.delete(form);
+
+export const hasUnsavedInput = (scope: ParentNode | null): boolean =>
+  [...(scope?.querySelectorAll("form") ?? [])].some(
+    (form) => valuesBefore.has(form) && valuesBefore.get(form) !== valuesOf(form),
+  );
