@@ -33,7 +33,7 @@ pub fn open(disk: &Disk, wal: Option<&Wal>, cache_bytes: usize, verify: bool) ->
         close_on_overlay(trial, overlay)?;
     }
     let database = open_on(disk.clone(), cache_bytes, false)?;
-    if let Err(error) = recover(&database, wal, true) {
+    if let Err(error) = check_format(&database).and_then(|()| recover(&database, wal, true)) {
         // The trial found no damage, so the disk has failed. The next open recovers the file.
         let _ = close(database);
         return Err(error);
@@ -56,7 +56,7 @@ fn open_on_overlay(
     let overlay = Overlay::new(disk.clone()).map_err(OpenError::Io)?;
     let handle = overlay.leash();
     let database = open_on(overlay, cache_bytes, verify)?;
-    match recover(&database, wal, false) {
+    match check_format(&database).and_then(|()| recover(&database, wal, false)) {
         Ok(()) => Ok((database, handle)),
         Err(error) => Err(close_on_overlay(database, handle).err().unwrap_or(error)),
     }
@@ -91,12 +91,16 @@ pub fn set(transaction: &WriteTransaction, format: u32) -> Result<()> {
 fn open_on(backend: impl StorageBackend, cache_bytes: usize, verify: bool) -> Result<Database, OpenError> {
     let mut builder = redb::Builder::new();
     builder.set_cache_size(cache_bytes).set_check_integrity_on_open(verify);
-    let database = match catch_panic(|| Ok(builder.create_with_backend(backend))) {
-        Ok(opened) => opened.map_err(open_error)?,
-        Err(engine_error) => return Err(OpenError::Damaged(engine_error.refusal().to_string())),
-    };
-    match catch_panic(|| check_and_migrate(&database)) {
-        Ok(FORMAT) => Ok(database),
+    match catch_panic(|| Ok(builder.create_with_backend(backend))) {
+        Ok(opened) => opened.map_err(open_error),
+        Err(engine_error) => Err(OpenError::Damaged(engine_error.refusal().to_string())),
+    }
+}
+
+/// After a failure, the caller closes the database. Dropping a damaged one may panic.
+fn check_format(database: &Database) -> Result<(), OpenError> {
+    match catch_panic(|| check_and_migrate(database)) {
+        Ok(FORMAT) => Ok(()),
         Ok(found) => Err(OpenError::Format { found }),
         Err(EngineError::Redb(redb::Error::Io(error))) => Err(OpenError::Io(error)),
         Err(engine_error) => Err(OpenError::Damaged(engine_error.refusal().to_string())),
