@@ -67,6 +67,7 @@ crate::api_args! {
     /// How the messages in a response are shown.
     pub struct Rendering<'a> {
         pub(crate) include_all_metadata: Flag<false>,
+        pub(crate) flag_removed_reactions: Flag<false>,
     }
 }
 

@@ -292,6 +292,7 @@ struct Renderer<'a> {
     reactions: Vec<ReactionCount>,
     bots: BTreeMap<String, Value>,
     has_metadata: bool,
+    flags_removed_reactions: bool,
 }
 
 impl<'a> Renderer<'a> {
@@ -311,8 +312,17 @@ impl<'a> Renderer<'a> {
             None => Vec::new(),
         };
         let has_metadata = args.include_all_metadata.get()?;
+        let flags_removed_reactions = args.flag_removed_reactions.get()?;
         let bots = bot_profiles(call, rows).await?;
-        Ok(Self { call, channel: conversation.id.as_str(), form, reactions, bots, has_metadata })
+        Ok(Self {
+            call,
+            channel: conversation.id.as_str(),
+            form,
+            reactions,
+            bots,
+            has_metadata,
+            flags_removed_reactions,
+        })
     }
 
     fn message(&self, row: &MessageRow) -> Object {
@@ -323,7 +333,7 @@ impl<'a> Renderer<'a> {
         let reactions = message::reactions_of(&self.reactions, row);
         // A client cannot otherwise tell where a removed reaction belongs when it is added again.
         let shown = reactions.as_ref().and_then(Value::as_array).map_or(0, Vec::len);
-        if shown < row.emoji.len() {
+        if self.flags_removed_reactions && shown < row.emoji.len() {
             shape.insert("has_removed_reactions".into(), true.into());
         }
         if let Some(reactions) = reactions {

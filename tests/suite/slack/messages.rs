@@ -168,7 +168,9 @@ fn reactions_keep_the_order_of_their_first_use() {
         let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await;
         let ts = node.post(&ann, &channel, "vote").await;
         let named = |name: &str| json!({ "channel": channel, "timestamp": ts, "name": name });
-        let shown = async || node.history(&ann, &channel).await[0].clone();
+        let args = json!({ "channel": channel, "flag_removed_reactions": true });
+        let shown =
+            async || node.answer(&ann, "conversations.history", args.clone()).await["messages"][0].take();
         let poll = ["one", "two", "three", "four"];
         for name in poll {
             node.ok(&ann, "reactions.add", named(name)).await;

@@ -166,7 +166,8 @@ export class Timeline {
     const [method, args] = threadUs
       ? ["conversations.replies", { ts: toTs(threadUs), limit: THREAD_PAGE_MESSAGES }]
       : ["conversations.history", { limit: isLong ? LONG_PAGE_MESSAGES : PAGE_MESSAGES }];
-    const { messages, has_more, subscription } = await api<SlackPage>(method, { channel, ...args, ...bounds });
+    const all = { channel, flag_removed_reactions: true, ...args, ...bounds };
+    const { messages, has_more, subscription } = await api<SlackPage>(method, all);
     return { messages: messages.map(fromSlack).sort((a, b) => a.us - b.us), hasMore: has_more, subscription };
   }
 
@@ -335,7 +336,8 @@ export function applyToTimelines(channel: string, event: LogEvent): void {
 export class Excerpt extends Timeline {
   constructor(channel: string, threadUs: number, messages: Message[]) {
     super(channel, threadUs);
-    this.messages = [...messages];
+    // Listings do not say whether a reaction was removed.
+    this.messages = messages.map((message) => ({ ...message, hasRemovedReactions: true }));
     this.isLoaded = true;
     this.hasOlder = !threadUs;
     this.hasNewer = !threadUs;
