@@ -207,9 +207,6 @@ impl Node {
         charm.iter().for_each(|charm| ownership.set_cell_view(charm.view_handle()));
 
         let in_cluster = handles.as_ref().zip(charm.as_ref());
-        if in_cluster.is_none() {
-            router.changes().expect_takeover();
-        }
         let (gateway, relay, stats) = services::start(&appender, router, config, in_cluster, replication);
         let context = gateway.context().clone();
 

@@ -49,6 +49,11 @@ pub(super) fn start(
     let handles = in_cluster.map(|(handles, _)| handles);
     let rpc = handles.map(|handles| &handles.board);
 
+    // A standalone node takes all slots over at once, and its consumers check their logs only then.
+    if in_cluster.is_none() {
+        router.changes().expect_takeover();
+    }
+
     // Replication is first, because the caches follow changes of a workspace's home only if the router has homes.
     replication.inspect(|replication| replication.start(&router));
     actors_deletion::install(&router);

@@ -96,7 +96,7 @@ fn committed_and_new_matches_are_merged_in_each_order() {
 #[test]
 fn a_count_and_a_delay_each_cause_a_commit() {
     Delayed::run(NEVER, async |delayed| {
-        delayed.index.apply(vec![change(2, 1, Some("tea")); 9998], Vec::new()).await.unwrap();
+        delayed.index.apply(vec![change(2, 1, Some("tea")); 39_998], Vec::new()).await.unwrap();
         for (seq, committed) in [(2, 1), (3, 3), (4, 3)] {
             delayed.write(seq, seq, Some("tea")).await;
             assert_eq!(delayed.committed(), committed);

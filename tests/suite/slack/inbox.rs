@@ -169,8 +169,8 @@ fn replies_come_with_the_callers_subscription_on_request() {
         let Team { ann, bob, .. } = &team;
         let root = team.say("question").await;
         let subscription = async |user| {
-            let args = json!({ "ts": root, "with_subscription": true });
-            team.call(user, "conversations.replies", args).await["subscription"].clone()
+            let args = json!({ "channel": team.tea, "ts": root, "with_subscription": true });
+            node.answer(user, "conversations.replies", args).await["subscription"].clone()
         };
         assert_eq!(subscription(ann).await, json!({ "following": true, "unread_after": null }));
         assert_eq!(subscription(bob).await, json!({ "following": false, "unread_after": null }));

@@ -274,7 +274,7 @@ fn embedded_and_memory_engines_agree_on_random_histories() {
     assert!(tails > SEEDS * STEPS as u64, "{tails} events are too few to mean anything");
 }
 
-/// Compares before the store is reopened, so that reads meet deferred appends. The logs' clocks drift apart in one slot.
+/// Compares before the store is reopened, so that reads meet deferred appends. The logs of a slot drift apart in time.
 #[test]
 fn reads_that_merge_deferred_appends_agree_with_the_memory_engine() {
     for seed in 0..SEEDS {

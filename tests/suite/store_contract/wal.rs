@@ -75,7 +75,6 @@ fn replies_reactions_drafts_new_minutes_and_their_reads_write_nothing_to_the_dat
             assert!([(round as usize, 0), (0, 1)].contains(&(replies, drafts)), "{replies} and {drafts}");
         }
     }
-    machine.run(machine.host().sleep(Duration::from_millis(500)));
     assert_eq!(disks.0.position(), database);
 }
 

@@ -70,7 +70,8 @@ fn these_tests_call_every_read_of_the_trait() {
     let lines = include_str!("../store.rs").lines();
     let declared = lines.filter_map(|line| line.strip_prefix("    fn ")?.split('(').next());
     let others: Vec<_> = declared.filter(|name| !called.contains(name)).collect();
-    let expected = "append append_shared record_followed retain_log retain_views replica unfiltered is_disk_full waking arrivals";
+    let expected = "append append_shared record_followed retain_log retain_views replica unfiltered \
+                    is_disk_full waking arrivals";
     assert_eq!(others.join(" "), expected, "add a new read to `read_all`");
 }
 
