@@ -38,14 +38,34 @@ test("a selection over several screens is copied whole, with its authors apart",
   await expect(composer(page).locator("p")).toHaveText(lines);
 });
 
-test("a reply with a file also goes to the channel", async ({ server, visit }) => {
+test("copied messages keep the markers of their lists and quotes", async ({ server, visit }) => {
+  const { ada, channel, path } = await team(server);
+  const texts = ["first", "3. three\n4. four", "• outer\n    • inner", "> quoted\n> twice\nplain", "last"];
+  for (const text of texts) await server.post(ada, channel, text);
+  const page = await visit(path, { as: ada, permissions: ["clipboard-read", "clipboard-write"] });
+  await expect(composer(page)).toBeFocused();
+  await message(page, "first")
+    .locator(".prose")
+    .click({ position: { x: 0, y: 8 } });
+  await message(page, "last")
+    .locator(".prose")
+    .click({ modifiers: ["Shift"], position: { x: 200, y: 8 } });
+  await page.keyboard.press("Control+c");
+  expect(await page.evaluate(() => navigator.clipboard.readText())).toBe(texts.join("\n"));
+});
+
+test("a reply with a file also goes to the channel, even after an edit", async ({ server, visit, link }) => {
   const { ada, bob, channel, path } = await team(server);
   const ts = await server.post(bob, channel, "which one?");
-  const page = await visit(`${path}/thread/${ts.replace(".", "")}`, { as: ada });
+  const page = await visit(`${path}/thread/${ts.replace(".", "")}`, { as: ada, through: link.url });
   await page.getByLabel("Also send to channel").check();
+  link.cut();
   const file = { name: "this.txt", mimeType: "text/plain", buffer: Buffer.from("green") };
   await page.locator(".thread input[type=file]").setInputFiles(file);
   await page.getByRole("textbox", { name: "Reply" }).press("Enter");
+  await button(page, "Edit before sending").click();
+  await page.keyboard.press("Enter");
+  link.restore();
   await expect(message(page, "this.txt")).toHaveClass(/plain/);
 });
 
@@ -75,8 +95,10 @@ test("keys that are typed during a slow command are kept, and a failed command i
     await expect.poll(async () => (await server.texts(bob, channel)).slice(2)).toEqual(["in public"]);
 
     await page.reload();
+    await composer(page).fill("newer");
     await button(page.getByRole("alert"), "Edit").click();
     await expect(composer(page)).toHaveText("/unknown secret");
+    await expect(page.getByRole("alert")).toContainText("newer");
   } finally {
     app.close();
   }
@@ -159,4 +181,17 @@ test("the administration asks before it discards a change, and shows a form's er
   await page.getByLabel(/^Server/).fill("not a URL");
   await page.getByLabel("Base DN").press("Enter");
   await expect(page.getByRole("alert")).toBeInViewport({ ratio: 1 });
+});
+
+test("a filled dialog outlasts a press beside it, and Back asks", async ({ server, visit }) => {
+  const { ada } = await team(server);
+  await setRole(server, ada, "admin");
+  const page = await visit("/client/admin/groups", { as: ada });
+  await button(page, "Create group").click();
+  const name = page.getByLabel("Name", { exact: true });
+  await name.fill("Support");
+  await page.mouse.click(5, 5);
+  await page.evaluate(() => history.back());
+  await button(page, "Keep editing").click();
+  await expect(name).toHaveValue("Support");
 });

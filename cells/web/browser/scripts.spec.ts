@@ -29,6 +29,12 @@ test("a pasted address ends where it was pasted, also after an edit", async ({ s
       await page.keyboard.press("Enter");
       await expect.poll(newest, mode).toBe(`<${address}>${words}`);
     }
+    for (const [address, words] of Object.entries({ "https://b.example/a": "/2와", "https://b.example/b": "를" })) {
+      await paste(page, address);
+      await page.keyboard.insertText(words);
+    }
+    await page.keyboard.press("Enter");
+    await expect.poll(newest, mode).toBe("<https://b.example/a/2>와<https://b.example/b>를");
     if (mode === "rich") await button(page, "Write in markup").click();
   }
 
@@ -93,7 +99,7 @@ test("emoji, dates, reminders and errors follow a German browser", async ({ serv
   page.on("request", (request) => requested.push(new URL(request.url()).pathname));
   await box(page).fill("Hallo");
   expect(requested).not.toContain("/locale-de-emoji.json");
-  for (const [typed, name] of Object.entries({ ":rakete": ":rocket:", ":frankreich": ":fr:", ":tada": ":tada:" })) {
+  for (const [typed, name] of Object.entries({ ":Rakete": ":rocket:", ":frankreich": ":fr:", ":tada": ":tada:" })) {
     await box(page).fill(typed);
     await expect(page.getByRole("option").first()).toContainText(name);
   }
@@ -109,8 +115,14 @@ test("emoji, dates, reminders and errors follow a German browser", async ({ serv
   await page.goto("/client/search?q=on:01/03/2027");
   expect(new URLSearchParams((await searched).postData() ?? "").get("query")).toBe("on:2027-03-01");
 
+  await page.goto("/client/search?q=on:heute");
+  await expect(page.getByText("„on:heute“ ist nicht verständlich")).toBeVisible();
+
   await page.goto("/client/admin/people");
-  await row(page, bob.name).getByRole("button").click();
+  await page.locator(".admin-table .search-field input").fill(`${bob.name} `);
+  await row(page, new RegExp(`@${bob.name}(?!\\d)`))
+    .getByRole("button")
+    .click();
   await page.getByRole("menuitem", { name: "Umbenennen" }).click();
   await dialog(page).getByRole("textbox").first().fill("x".repeat(5000));
   await page.keyboard.press("Enter");

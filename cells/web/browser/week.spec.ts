@@ -4,7 +4,7 @@ import type { Page } from "@playwright/test";
 import { type Person, Server } from "../testing/server";
 import { inspect, inspectWithPhone } from "./accessibility";
 import { dialog, finish, review, row, setRole } from "./administration";
-import { button, expect, list, message, team, test } from "./fixtures";
+import { button, expect, message, team, test } from "./fixtures";
 
 const PHONE = { viewport: { width: 390, height: 800 }, hasTouch: true, isMobile: true };
 
@@ -92,22 +92,33 @@ test("a transparent drawing is readable, and a click beside it closes the viewer
   await expect(dialog(page)).toHaveCount(0);
 });
 
-test("a reload keeps the reading position", async ({ server, visit }) => {
-  const { ada, channel, path } = await team(server);
-  for (let line = 1; line <= 150; line++) await server.post(ada, channel, `line ${line}.`);
-  const page = await visit(path, { as: ada });
-  await expect(message(page, "line 150.")).toBeVisible();
-  const target = message(page, "line 40.");
-  await expect(async () => {
-    await list(page).evaluate((one) => one.scrollBy(0, -300));
-    await expect(target).toBeInViewport({ timeout: 300 });
-  }).toPass({ intervals: [50] });
+for (const place of ["channel", "thread"]) {
+  test(`a reload keeps the reading position in a ${place}, also after a link`, async ({ server, visit }) => {
+    const { ada, channel, path } = await team(server);
+    const thread_ts = place === "thread" ? await server.post(ada, channel, "parent") : undefined;
+    let ts = "";
+    for (let line = 1; line <= 150; line++) ts = await server.post(ada, channel, `line ${line}.`, { thread_ts });
+    const plain = thread_ts ? `${path}/thread/${thread_ts.replace(".", "")}` : path;
+    const linked = `/archives/${channel}/p${ts.replace(".", "")}${thread_ts ? `?thread_ts=${thread_ts}` : ""}`;
+    const page = await visit(plain, { as: ada });
+    const scroller = page.locator(".message-list > section").last();
+    const target = scroller.locator("article", { hasText: "line 40." });
+    const top = async () => Math.round((await target.boundingBox())?.y ?? Number.NaN);
 
-  const top = async () => Math.round((await target.boundingBox())?.y ?? Number.NaN);
-  const before = await top();
-  await page.reload();
-  await expect.poll(async () => Math.abs((await top()) - before)).toBeLessThanOrEqual(2);
-});
+    for (const address of [plain, linked]) {
+      await page.goto(address);
+      await expect(page.getByText("line 150.")).toBeInViewport();
+      await expect(async () => {
+        await scroller.evaluate((one) => one.scrollBy(0, -300));
+        await expect(target).toBeInViewport({ timeout: 300 });
+      }).toPass({ intervals: [50] });
+
+      const before = await top();
+      await page.reload();
+      await expect.poll(async () => Math.abs((await top()) - before), address).toBeLessThanOrEqual(2);
+    }
+  });
+}
 
 test("the first steps need little typing, and the owner replaces @admin", async ({ visit }) => {
   const server = await Server.start();
@@ -116,6 +127,8 @@ test("the first steps need little typing, and the owner replaces @admin", async 
     await expect(stranger.getByLabel("User name or email")).toBeFocused();
 
     const owner = await visit("/client", { on: server, as: { name: "admin" } as Person });
+    await owner.getByLabel("User name").fill("Grace Hopper");
+    await expect(owner.locator(".first-run input:invalid")).toHaveCount(1);
     await owner.getByLabel("User name").fill("grace");
     await inspectWithPhone(owner, "first-run-names");
     await button(owner, "Continue").click();

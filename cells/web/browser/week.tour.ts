@@ -37,7 +37,7 @@ async function copyAndReload(scene: Scene): Promise<void> {
   await driver.find(BOX);
 
   const [first = "", last = ""] = [rows[9], rows[54]].map((row) => `${row} .prose`);
-  await driver.click(last);
+  await driver.click(rows[54] ?? "");
   await driver.evaluate((one) => getSelection()?.collapse(document.querySelector(one), 1), last);
   await expect(async () => {
     await driver.evaluate((list) => document.querySelector(list)?.scrollBy(0, -200), LIST);
@@ -148,7 +148,7 @@ for (const engine of ENGINES) {
   test(`a person copies, cancels, attaches and administers in ${engine}`, async ({ server, driver, link }, info) => {
     const [{ ada, bob, channel, path }] = await Promise.all([team(server), driver.start(engine)]);
     const scene = { driver, server, link, ada, bob, channel, url: link.url + path };
-    await setRole(server, ada, "admin");
+    await setRole(server, ada, "owner");
     await signIn(driver, link.url, server, ada);
 
     await copyAndReload(scene);

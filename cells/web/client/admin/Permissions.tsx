@@ -63,7 +63,7 @@ export function Permissions() {
             const options = Object.fromEntries(offered.map((choice) => [choice, valueLabel(choice)]));
             return (
               <SelectField
-                key={`${setting} ${value}`}
+                key={setting}
                 label={SETTING_LABELS[setting] ?? setting}
                 name={setting}
                 options={options}

@@ -12,7 +12,7 @@ import { isAdmin, may } from "../state/rights";
 import { guardLeaving, isPageListOpen, route } from "../state/router";
 import { IconButton } from "../ui/controls";
 import { Icon } from "../ui/Icon";
-import { ask } from "../ui/overlay";
+import { askToDiscard } from "../ui/overlay";
 import { hasUnsavedInput } from "../ui/unsaved";
 import { GROUPS, PAGES } from "./pages";
 
@@ -68,17 +68,11 @@ const hasChanges = (): boolean => hasUnsavedInput(document.querySelector(".page.
 
 /** Asks before changes in a form are left behind. Returns a function that stops it. */
 function guardChanges(): () => void {
-  const question = {
-    title: t("Discard your changes?"),
-    body: t("This page has changes that are not saved."),
-    yes: t("Discard"),
-    no: t("Keep editing"),
-  };
   const onUnload = (event: Event): void => {
     if (hasChanges() || hasUnsavedInput(document.querySelector(".overlay"))) event.preventDefault();
   };
 
-  guardLeaving(() => (hasChanges() ? ask(question) : undefined));
+  guardLeaving(() => (hasChanges() ? askToDiscard() : undefined));
   addEventListener("beforeunload", onUnload);
   return () => {
     guardLeaving(undefined);

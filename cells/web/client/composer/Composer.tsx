@@ -3,7 +3,7 @@
 import { signal } from "@preact/signals";
 import { Clock, Paperclip, SendHorizontal, Zap } from "lucide";
 import type { JSX, RefObject } from "preact";
-import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { canEdit, editing } from "../messages/actions";
 import { shortcuts } from "../state/apps";
 import { client } from "../state/connection";
@@ -23,6 +23,7 @@ import { IconButton } from "../ui/controls";
 import { t, tn, tx } from "../ui/i18n";
 import { ask, reporting, showMenu, toast } from "../ui/overlay";
 import { AbsentHint } from "./AbsentHint";
+import { isBroadcast, setBroadcast } from "./broadcast";
 import { audienceOf, COMMAND } from "./commands";
 import { isTooLong } from "./content";
 import { Editor } from "./Editor";
@@ -183,7 +184,7 @@ export function Composer({ timeline, label, canBroadcast }: ComposerProps): JSX.
   const setFailure = (text: string): void => {
     failure.value = text;
   };
-  const [replyBroadcast, setBroadcast] = useState(false);
+  const replyBroadcast = canBroadcast && isBroadcast(draft);
   const value = loadDraft(draft);
   const hasFiles = uploadsOf(draft).length > 0;
   const to = { channel, threadUs, replyBroadcast };
@@ -203,7 +204,7 @@ export function Composer({ timeline, label, canBroadcast }: ComposerProps): JSX.
   const send = (work: Promise<boolean>): Promise<unknown> => {
     focus();
     setFailure("");
-    return work.then((isSent) => isSent && setBroadcast(false));
+    return work.then((isSent) => isSent && setBroadcast(draft, false));
   };
   const onSubmit = (): void => {
     if (isBlank(loadDraft(draft)) && !hasFiles) return;
@@ -224,7 +225,7 @@ export function Composer({ timeline, label, canBroadcast }: ComposerProps): JSX.
       >
         {threadUs > 0 && canBroadcast && (
           <label class="toggle">
-            <input type="checkbox" checked={replyBroadcast} onChange={() => setBroadcast(!replyBroadcast)} />
+            <input type="checkbox" checked={replyBroadcast} onChange={() => setBroadcast(draft, !replyBroadcast)} />
             {t("Also send to channel")}
           </label>
         )}

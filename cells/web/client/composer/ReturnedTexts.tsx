@@ -1,14 +1,12 @@
 import type { JSX } from "preact";
-import { addToDraft } from "../state/drafts";
 import { t } from "../ui/i18n";
 import { asTyped } from "./lines";
-import { dismiss, type Returned, returnedTo } from "./submitted";
+import { dismiss, edit, type Returned, returnedTo } from "./submitted";
 
 /** Lists the commands and messages that failed while the user was writing the next one. */
 export function ReturnedTexts({ draft, onClose }: { draft: string; onClose(): void }): JSX.Element {
-  const close = (text: Returned, isWanted: boolean): void => {
-    if (isWanted) addToDraft(draft, text.written);
-    dismiss(text);
+  const close = (text: Returned, act: (text: Returned) => void): void => {
+    act(text);
     onClose();
   };
   return (
@@ -19,10 +17,10 @@ export function ReturnedTexts({ draft, onClose }: { draft: string; onClose(): vo
             <bdi>{asTyped(text.written)}</bdi>
             <small class="field-error">{text.reason}</small>
           </p>
-          <button type="button" class="text-button" onClick={() => close(text, true)}>
+          <button type="button" class="text-button" onClick={() => close(text, edit)}>
             {t("Edit")}
           </button>
-          <button type="button" class="text-button" onClick={() => close(text, false)}>
+          <button type="button" class="text-button" onClick={() => close(text, dismiss)}>
             {t("Discard")}
           </button>
         </div>

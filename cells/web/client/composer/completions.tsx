@@ -98,7 +98,8 @@ function commands(query: string): Suggestion[] {
 }
 
 /** An emoticon such as `:-P` is not the start of an emoji's name. One ideograph is a whole word. */
-const WORD = /(?<=^\+?|[\s(])[:：](?:[\p{Ll}\p{Lo}][\p{L}\p{M}\d_+-]+|\p{sc=Han}|[+-]1|\d\d\d)$|^\/[^\s/]*$/u;
+const WORD =
+  /(?<=^\+?|[\s(])[:：](?:[\p{Ll}\p{Lo}][\p{L}\p{M}\d_+-]+|\p{Lu}\p{Ll}{2,}|\p{sc=Han}|[+＋-][1１]|\d\d\d)$|^\/[^\s/]*$/u;
 const NAME_LETTER = String.raw`[^\s@＠#＃]`;
 /** A person's name may have five words. It may follow the letters and punctuation of text without spaces. */
 const NAME = new RegExp(

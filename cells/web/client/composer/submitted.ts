@@ -55,6 +55,13 @@ function giveBack(text: Submitted, reason: string): boolean {
   return false;
 }
 
+/** Puts a text into its box. Newer text takes its place in the list. */
+export function edit(text: Returned): void {
+  giveBack({ id: newKey(), draft: text.draft, written: loadDraft(text.draft) }, t("Not sent."));
+  saveDraft(text.draft, text.written);
+  dismiss(text);
+}
+
 /** A page that closes leaves its waiting texts to the next one. */
 function storeWaiting(): void {
   for (const text of waiting.peek()) save(PREFIX + text.id, { ...text, reason: t("This may have been sent.") });

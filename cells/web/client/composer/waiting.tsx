@@ -9,6 +9,7 @@ import { moveUploads } from "../state/uploads";
 import { toTyped } from "../text/markup";
 import { t } from "../ui/i18n";
 import { toast } from "../ui/overlay";
+import { setBroadcast } from "./broadcast";
 import { originalOf } from "./MessageEditor";
 
 /** Returns a message's entry if it waits for longer than an ordinary answer takes. */
@@ -26,6 +27,7 @@ export function takeBack({ key, post }: Pending): void {
   // The draft gets the text and the files first, because withdrawing removes what the message still has.
   if (text) addToDraft(draft, isAction ? `/me ${toTyped(text)}` : originalOf({ text, blocks }));
   moveUploads(key, draft);
+  if (post.replyBroadcast) setBroadcast(draft, true);
   withdraw(key);
 }
 

@@ -36,6 +36,8 @@ interface ListProps {
   canAct: boolean;
   /** The message to scroll to and highlight. */
   targetUs?: number;
+  /** The message to highlight without a target, when the reader returns to a link. */
+  linkedUs?: number;
   /** Where the reader has left the list. A target overrides it. */
   position?: ReadingPosition;
   unreadAfterUs?: number;
@@ -49,7 +51,7 @@ interface ListProps {
 
 const StableRow = memo(MessageRow);
 
-function RowContent({ row, timeline, canAct, targetUs, introduction }: ListProps & { row: Row }) {
+function RowContent({ row, timeline, canAct, targetUs, linkedUs, introduction }: ListProps & { row: Row }) {
   const { message, isContinued = false } = row;
   if (!message) return <>{introduction}</>;
   const replyCount = message.us === timeline.threadUs ? message.replies?.count : undefined;
@@ -65,7 +67,7 @@ function RowContent({ row, timeline, canAct, targetUs, introduction }: ListProps
           <span>{t("New messages")}</span>
         </div>
       )}
-      <StableRow {...{ timeline, message, isContinued, canAct }} isTarget={message.us === targetUs} />
+      <StableRow {...{ timeline, message, isContinued, canAct }} isTarget={message.us === (targetUs ?? linkedUs)} />
       {replyCount && (
         <div class="divider replies">
           <span>{tn("{count} reply", "{count} replies", replyCount)}</span>

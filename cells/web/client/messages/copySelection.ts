@@ -1,6 +1,7 @@
 // Copies a selection that spans several messages: each with its author and time, and without dividers or controls.
 
 const CONTENT = ".message-main > :is(.message-text, .attachment, .removable, .files), .system > p";
+const INDENT = "    ";
 const CONTROLS = ".icon-button, .text-button, .edited, .file-summary small";
 
 function element(tag: string, ...content: (Node | string)[]): HTMLElement {
@@ -35,13 +36,31 @@ function partsOf(selected: Range, article: Element): HTMLElement[] {
   return [element("div", element("strong", author), ` (${time})`), ...parts];
 }
 
+/** Writes out what the browser only draws: the markers of lists and quotes. */
+function addMarkers(sheet: HTMLElement): void {
+  for (const paragraph of sheet.querySelectorAll("p")) paragraph.replaceWith(element("div", ...paragraph.childNodes));
+
+  for (const list of sheet.querySelectorAll("ul, ol")) {
+    let indent = "";
+    for (let item = list.closest("li"); item; item = item.parentElement?.closest("li") ?? null) indent += INDENT;
+    const isOrdered = list instanceof HTMLOListElement;
+    for (const [index, item] of [...list.querySelectorAll<HTMLLIElement>(":scope > li")].entries())
+      item.prepend(indent + (isOrdered ? `${item.value || list.start + index}. ` : "• "));
+  }
+
+  for (const quote of sheet.querySelectorAll("blockquote")) quote.textContent = shownText(quote).replace(/^/gm, "> ");
+}
+
+// biome-ignore lint/performance/useDomNodeTextContent: `textContent` joins paragraphs and list items.
+const shownText = (part: HTMLElement): string => part.innerText.replace(/^\n+|\n+$/g, "");
+
 /** Only elements in the document have the line breaks of their layout. */
 function textOf(parts: HTMLElement[]): string {
   const sheet = element("div", ...parts);
   sheet.className = "visually-hidden";
   document.body.append(sheet);
-  // biome-ignore lint/performance/useDomNodeTextContent: `textContent` joins paragraphs and list items.
-  const lines = parts.map((part) => part.innerText.replace(/^\n+|\n+$/g, ""));
+  addMarkers(sheet);
+  const lines = parts.map(shownText);
   sheet.remove();
   return lines.join("\n");
 }

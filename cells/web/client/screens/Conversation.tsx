@@ -213,6 +213,7 @@ function ChannelMessages({ of, targetUs }: { of: Conversation; targetUs?: number
       label={t("Messages")}
       canAct={canWrite(of)}
       targetUs={arrival.targetUs}
+      linkedUs={targetUs}
       position={arrival.position}
       introduction={<Introduction of={of} />}
       {...reading}
@@ -240,11 +241,13 @@ function ChannelPane({ of, targetUs }: { of: Conversation; targetUs?: number }) 
 function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: number; targetUs?: number }) {
   conversationChanges.track();
   const list = timeline(of.id, threadUs);
-  useMemo(() => prepare(list, of, targetUs), [targetUs, hasBooted.value]);
+  const [position] = useState(() => readingPositions.latest(listName(list)));
+  const returned = useMemo(() => readingPositions.onReturn(listName(list)), [targetUs]);
+  // The offline copy has only a thread's last replies.
+  useMemo(() => prepare(list, of, returned?.us || targetUs || position?.us || undefined), [targetUs, hasBooted.value]);
   const parts = useParts(list);
   const unread = useUnreadReplies(of, threadUs);
   const reading = useThreadReading(of, list, unread);
-  const [position] = useState(() => readingPositions.latest(listName(list)));
   const [isFromKeyboard] = useState(hasMovedByKeyboard);
   const close = (event: UIEvent) => {
     // `detail` counts clicks. A user of the keyboard keeps the place in the list.
@@ -278,8 +281,9 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
           timeline={list}
           label={t("Replies")}
           canAct={canWrite(of)}
-          targetUs={targetUs}
-          position={unread?.afterUs ? undefined : position}
+          targetUs={returned ? undefined : targetUs}
+          linkedUs={targetUs}
+          position={returned ?? (unread?.afterUs ? undefined : position)}
           {...reading}
         />
         {canWrite(of) && <Activity list={list} parts={parts} />}

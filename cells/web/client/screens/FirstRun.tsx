@@ -16,6 +16,8 @@ import { Invitations } from "./Invitations";
 /** The names that a node's first start gives to its workspace and that workspace's owner. */
 const FIRST_WORKSPACE = "demo";
 const FIRST_OWNER = "admin";
+/** What a new member may choose. An administrator's command accepts more. */
+const USER_NAME = String.raw`\s*@?[\p{L}\p{M}\p{N}._\-]{1,80}\s*`;
 
 type Step = "names" | "offers" | "done";
 
@@ -59,6 +61,7 @@ function Names(): JSX.Element {
           label={t("User name")}
           name="handle"
           defaultValue={user?.name}
+          pattern={USER_NAME}
           autocomplete="username"
           autocapitalize="none"
           hint={t("For signing in and @mentions. No spaces.")}

@@ -10,13 +10,13 @@ import { Names } from "../search/Names";
 import { searchPath, withIsoDates } from "../search/query";
 import { SearchBox } from "../search/SearchBox";
 import { conversation, label } from "../state/conversations";
-import { api } from "../state/http";
+import { api, RequestError } from "../state/http";
 import { fromSlack, type Message, type SlackMessage, toUs } from "../state/message";
 import { pagePositions } from "../state/positions";
 import { address, navigate, permalink, type Route } from "../state/router";
 import { Button, Tabs } from "../ui/controls";
 import { dateAndTime } from "../ui/format";
-import { locale, t, tn, tx } from "../ui/i18n";
+import { language, locale, t, tn, tx } from "../ui/i18n";
 import { closeOverlay } from "../ui/overlay";
 import { Empty, useLoaded } from "../ui/states";
 import { PageHeader } from "./PageHeader";
@@ -41,11 +41,23 @@ interface Reply {
   response_metadata?: { messages?: string[]; next_cursor?: string };
 }
 
+/** The server explains a filter that it does not understand only in English. */
+function withTranslation(error: unknown): unknown {
+  const term = error instanceof RequestError && error.sentence?.match(/^"(.*)" is not understood/)?.[1];
+  if (!term || language === "en") return error;
+  return new RequestError(
+    "invalid_query",
+    t("“{term}” is not understood. Write a date as 2026-12-21, and put text in quotes.", { term }),
+  );
+}
+
 /** Reads a page of results, which takes several calls if its messages are large. */
 async function readPage(args: object): Promise<Reply> {
   const matches: Results["matches"] = [];
   for (let cursor: string | undefined; ; ) {
-    const reply = await api<Reply>("search.messages", { ...args, cursor });
+    const reply = await api<Reply>("search.messages", { ...args, cursor }).catch((error) =>
+      Promise.reject(withTranslation(error)),
+    );
     matches.push(...reply.messages.matches);
     cursor = reply.response_metadata?.next_cursor;
     if (!cursor) return { ...reply, messages: { ...reply.messages, matches } };

@@ -13,6 +13,7 @@ let isRequested = false;
 
 /** A flag consists of its region's two letters, which begin at this code point. */
 const REGIONAL_A = 0x1f1e6;
+const KATAKANA_OFFSET = 0x60;
 
 async function fetchNames(): Promise<void> {
   localNames.value = await (await fetch(`/locale-${language}-emoji.json`)).json();
@@ -28,6 +29,10 @@ function regionOf(char: string): string | undefined {
   const letters = [...char].map((one) => "A".charCodeAt(0) + (one.codePointAt(0) ?? 0) - REGIONAL_A);
   return regions.of(String.fromCharCode(...letters));
 }
+
+/** An input method shows hiragana first, and most Japanese names are in katakana. */
+const asKatakana = (text: string): string =>
+  text.replace(/[ぁ-ゖ]/g, (letter) => String.fromCharCode(letter.charCodeAt(0) + KATAKANA_OFFSET));
 
 export function searchEmoji(query: string, limit: number): Emoji[] {
   if (language !== "en" && !isRequested) {
@@ -46,6 +51,6 @@ export function searchEmoji(query: string, limit: number): Emoji[] {
     ({ char = "" }) => names[char]?.[1],
   ];
   const entries = kinds.flatMap((textOf) => all.map((emoji) => ({ emoji, text: textOf(emoji) ?? "" })));
-  const found = ranked(entries, query, ({ text }) => text, Infinity).map(({ emoji }) => emoji);
+  const found = ranked(entries, asKatakana(query), ({ text }) => asKatakana(text), Infinity).map(({ emoji }) => emoji);
   return [...new Set(found)].slice(0, limit);
 }

@@ -82,9 +82,19 @@ const TYPED = new RegExp(
   "gu",
 );
 
+/** Yields the matches of `TYPED`. The words after an address are searched too, although its match includes them. */
+function* typedParts(typed: string): Generator<{ match: RegExpExecArray; address?: string }> {
+  const pattern = new RegExp(TYPED);
+  for (let match = pattern.exec(typed); match; match = pattern.exec(typed)) {
+    const address = match.groups?.url && asPasted(addressIn(match.groups.url, typed, match.index));
+    if (address) pattern.lastIndex = match.index + address.length;
+    yield { match, address };
+  }
+}
+
 /** Returns each `@` and `#` in typed text that is not part of code or of a link, with the words after it. */
 export const typedNames = (typed: string): { index: number; text: string }[] =>
-  [...typed.matchAll(TYPED)].flatMap(({ index, groups }) => (groups?.name ? { index, text: groups.name } : []));
+  [...typedParts(typed)].flatMap(({ match: { index, groups } }) => (groups?.name ? { index, text: groups.name } : []));
 
 export const nameQueries = (typed: string) => queriesFor(typedNames(typed).map(({ text }) => text));
 
@@ -94,11 +104,11 @@ export const lookUpNames = (typed: string): Promise<unknown> | undefined => look
 /** Converts typed text to markup: `@ada`, `@Ada King`, `#general`, URLs and `[label](url)` become references. */
 export function toMarkup(typed: string): string {
   let [markup, end] = ["", 0];
-  for (const { index, 0: whole, groups: { label, href, url, name } = {} } of typed.matchAll(TYPED)) {
+  for (const { match, address } of typedParts(typed)) {
+    const { index, 0: whole, groups: { label, href, name } = {} } = match;
     if (index < end) continue;
     const found = name ? knownName(name) : undefined;
     markup += escaped(typed.slice(end, index));
-    const address = url && asPasted(addressIn(url, typed, index));
     if (label && href) markup += `<${linkTarget(href)}|${escaped(label)}>`;
     else markup += address ? `<${linkTarget(address)}>` : (found?.markup ?? escaped(whole));
     end = index + (found ?? (address || whole)).length;

@@ -5,6 +5,7 @@ import { ATTACHED_LETTER, addressIn, BARE_URL } from "./addresses";
 
 const NAME = "pasted-addresses";
 const REMEMBERED_MAX = 50;
+const CONTINUED = new RegExp(String.raw`^(?:[!-~]*\w)?(?=${ATTACHED_LETTER.source})`);
 
 const pasted = (): string[] => load<string[]>(NAME) ?? [];
 
@@ -17,7 +18,9 @@ export function rememberPasted(text: string): void {
 export function asPasted(address: string): string {
   if (!ATTACHED_LETTER.test(address)) return address;
 
-  const isEnd = (length: number): boolean => length === address.length || ATTACHED_LETTER.test(address.charAt(length));
-  const starts = pasted().filter((start) => start && address.startsWith(start) && isEnd(start.length));
-  return starts.sort((a, b) => b.length - a.length)[0] ?? address;
+  const starts = pasted().filter((start) => start && address.startsWith(start));
+  const length = Math.max(0, ...starts.map((start) => start.length));
+  // The user may have continued the address with Latin letters or digits.
+  const continued = address.slice(length).match(CONTINUED)?.[0];
+  return length > 0 && continued !== undefined ? address.slice(0, length) + continued : address;
 }

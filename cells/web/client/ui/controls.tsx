@@ -5,7 +5,7 @@ import type { ButtonHTMLAttributes, ComponentChildren, InputHTMLAttributes, JSX 
 import { useId, useState } from "preact/hooks";
 import { explain } from "../state/errors";
 import { Icon } from "./Icon";
-import { markSaved, noteValues } from "./unsaved";
+import { beginSaving, noteValues } from "./unsaved";
 
 type ButtonProps = ButtonHTMLAttributes<HTMLButtonElement>;
 
@@ -85,10 +85,8 @@ export function Form({ submit, look = "primary", onSubmit, children }: FormProps
     setBusy(true);
     setError("");
     const values = Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value)]));
-    await onSubmit(values, form).then(
-      () => markSaved(form),
-      (failure) => setError(explain(failure)),
-    );
+    const markSaved = beginSaving(form);
+    await onSubmit(values, form).then(markSaved, (failure) => setError(explain(failure)));
     setBusy(false);
   };
   // A form with a plain button starts something, and has nothing to save.

@@ -167,7 +167,9 @@ export function Layer({ label, look = "", anchor, onClose = closeOverlay, onKeyD
       onCancel={(event) => {
         if (event.target !== ref.current) return;
         event.preventDefault();
-        onClose();
+        // The page sends this event itself for Back, with which the user may have meant to leave the page.
+        if (event.isTrusted || !hasUnsavedInput(ref.current)) onClose();
+        else void askToDiscard().then((isYes) => isYes && onClose());
       }}
       onMouseDown={(event) => {
         if (event.target !== ref.current) return;
@@ -246,6 +248,14 @@ export function ask(question: Question): Promise<boolean> {
     asked.value = { question, answer, isCautious: true, id: ++shownCount };
   });
 }
+
+export const askToDiscard = (): Promise<boolean> =>
+  ask({
+    title: t("Discard your changes?"),
+    body: t("This page has changes that are not saved."),
+    yes: t("Discard"),
+    no: t("Keep editing"),
+  });
 
 /** Moves the focus among the elements that match a selector. Returns whether the key was an arrow key. */
 export function moveFocus(event: KeyboardEvent, selector: string, steps: Record<string, number>): boolean {

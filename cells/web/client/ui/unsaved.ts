@@ -10,7 +10,20 @@ export function noteValues({ currentTarget: form }: { currentTarget: HTMLFormEle
   if (!valuesBefore.has(form)) valuesBefore.set(form, valuesOf(form));
 }
 
-export const markSaved = (form: HTMLFormElement): void => void valuesBefore.delete(form);
+/** Call it when a form is submitted, and its result after a success. Input that came in between stays unsaved. */
+export function beginSaving(form: HTMLFormElement): () => void {
+  const submitted = valuesOf(form);
+  let hasInput = false;
+  const note = (): void => {
+    hasInput = true;
+  };
+  form.addEventListener("input", note, { once: true });
+
+  return () => {
+    if (hasInput && valuesBefore.has(form)) valuesBefore.set(form, submitted);
+    else valuesBefore.delete(form);
+  };
+}
 
 export const hasUnsavedInput = (scope: ParentNode | null): boolean =>
   [...(scope?.querySelectorAll("form") ?? [])].some(
