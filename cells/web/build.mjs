@@ -122,7 +122,7 @@ async function clientScripts() {
 }
 
 /** The files that a start without a network needs, apart from the page. */
-const OFFLINE_FILES = /^(app\.|RichInput-|chunk-|emoji\.json|icon.*\.svg)/;
+const OFFLINE_FILES = /^(app\.|RichInput-|markdownScript-|chunk-|emoji\.json|icon.*\.svg)/;
 /** The worker caches these when a page first asks for them. */
 const CATALOGUES = /^locale-/;
 
@@ -180,11 +180,11 @@ if (process.argv[2] === "--tests") {
   // The libraries are bundled too, because they hold state that each test needs afresh.
   const client = { ...options, outdir: "build/client", packages: "bundle", mainFields: ["module", "main"] };
   rmSync(client.outdir, { recursive: true, force: true });
-  // The highlighter imports the entry point, which no test may run.
+  // These scripts import the entry point, which no test may run.
   await build({
     entryPoints: ["client/test/*.test.ts", "client/test/modules.ts"],
     ...client,
-    external: ["./highlight"],
+    external: ["./highlight", "../text/markdownScript"],
   });
 } else if (process.argv[2] === "--check") {
   const files = await bundle();

@@ -1,12 +1,12 @@
 // Block Kit's layout blocks.
 
 import { CircleAlert, CircleCheck, CircleDashed } from "lucide";
-import { type ComponentChild, type ComponentType, h } from "preact";
+import { type ComponentChild, type ComponentType, h, type JSX } from "preact";
 import { useContext, useLayoutEffect } from "preact/hooks";
 import { Link } from "../text/inline";
-import { Markdown } from "../text/Markdown";
 import { Icon } from "../ui/Icon";
 import { t } from "../ui/i18n";
+import { onDemand } from "../ui/lazy";
 import { CallBlock } from "./Call";
 import { AuthProvider, Card, Carousel, Container, Layout, Video } from "./cards";
 import { BlockElement } from "./Element";
@@ -15,6 +15,19 @@ import { RichText } from "./RichText";
 import { SurfaceContext } from "./surface";
 import { BlockImage, Text } from "./Text";
 import { Chart, Table } from "./tables";
+
+const markdown = onDemand(() => import("../text/markdownScript"));
+
+/** The text is plain until the script has loaded, or if it cannot load. */
+function MarkdownBlock({ text }: { text: string }): JSX.Element {
+  const { module } = markdown();
+  if (module) return <module.Markdown text={text} />;
+  return (
+    <div class="prose">
+      <p dir="auto">{text}</p>
+    </div>
+  );
+}
 
 const DEPTH_MAX = 4;
 const TASK_STATES = new Map([
@@ -139,7 +152,7 @@ function Block({ block, errors, depth }: { block: Json; errors: Json; depth: num
     case "rich_text":
       return <RichText block={block} />;
     case "markdown":
-      return <Markdown text={string(block.text)} />;
+      return <MarkdownBlock text={string(block.text)} />;
     case "plan":
       if (objects(block.tasks).length === 0) return null;
       return (

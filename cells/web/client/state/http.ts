@@ -182,7 +182,10 @@ export function api<Result>(
           Object.entries(args).flatMap(([name, value]) => (value == null ? [] : [[name, text(value)]])),
         );
   return retrying(async () => {
-    const headers = { authorization: `Bearer ${await token()}`, "idempotency-key": key };
+    // Any wait would send a request that begins during a render only after that render.
+    const isValid = hasBooted.peek() && Date.now() <= tokenUntilMs;
+    const bearer = isValid ? (session.peek()?.token ?? "") : await token();
+    const headers = { authorization: `Bearer ${bearer}`, "idempotency-key": key };
     abort?.throwIfAborted();
     return post(`/api/${method}`, { body, headers });
   });
