@@ -19,6 +19,7 @@ FIGURES = {
 }
 # These settings keep cached pages and loaded channels out of the memory per connection.
 SMALL_CACHES = {"storage.cache_bytes": 4 << 20, "actors.channel_idle_ms": 2000}
+SMALL_CHANNEL_POSTS = 20_000
 
 
 @dataclasses.dataclass
@@ -90,11 +91,17 @@ def one_channel(run: Comparison) -> None:
                 run.add(name, fan_out_us=fan_out_us, fan_out_per_s=rate, quiet_us=quiet_us)
 
 
-def small_channels(run: Comparison) -> None:
-    users, posts = 1000, int(20_000 * run.scale)
+def small_channel_members() -> tuple[Members, Members]:
+    """Returns the members of 1,000 channels of 1,000 users, and the channels to which each sender posts."""
+    users = 1000
     members = [[(channel + 100 * step) % users for step in range(10)] for channel in range(users)]
     # The first hundred users are members of the channels with their own numbers, and cover all channels.
-    targets = members[:100]
+    return members, members[:100]
+
+
+def small_channels(run: Comparison) -> None:
+    members, targets = small_channel_members()
+    users, posts = len(members), int(SMALL_CHANNEL_POSTS * run.scale)
     subjects = run.subjects(users, members, {}, "unindexed", "jetstream")
     for _ in range(run.repeats):
         with Floor(users) as floor:

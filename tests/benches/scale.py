@@ -6,7 +6,8 @@ from collections.abc import Callable
 
 import machine
 import programs
-from node import PLAIN, Node, Operator, Town, write_lines
+from node import Node, Operator, Town, write_lines
+from office import SETTINGS
 from rows import Samples, rounded, wait_until_quiet
 from search import wait_until_indexed
 from servers import Cassandra
@@ -43,17 +44,22 @@ def settle(node: Node) -> float:
 
 
 class Installation:
-    """A seeded store that its consumers have read once."""
+    """A store, and the nodes that start on it."""
 
-    def __init__(self, data: str, url: str, workspaces: int) -> None:
-        self.data, self.url, self.takeovers = data, url, 0
-        programs.output("WAGGLE_SEED", url or f"{data}/store.redb", workspaces)
+    def __init__(self, data: str, url: str, binary: str | None = None) -> None:
+        self.data, self.url, self.binary, self.takeovers = data, url, binary, 0
+
+    def seed(self, workspaces: int) -> "Installation":
+        """Fills the store with old workspaces, and lets its consumers read them once."""
+        programs.output("WAGGLE_SEED", self.url or f"{self.data}/store.redb", workspaces)
         with self.start() as node:
             settle(node)
             wait_until_quiet(node)
+        return self
 
     def start(self) -> Node:
-        return Node(None, {**PLAIN, "cassandra.url": self.url, "node.name": f"n{self.takeovers}"}, self.data)
+        store = {f"{self.url.split(':')[0]}.url": self.url} if self.url else {}
+        return Node(None, {**SETTINGS, **store, "node.name": f"n{self.takeovers}"}, self.data, self.binary)
 
     def measure(self) -> dict[str, float]:
         """A node takes all slots over from a killed one of another name. It is then stopped and started again."""
@@ -70,8 +76,8 @@ class Installation:
 def compare(samples: Samples, repeats: int, workspaces: int, url_of: Callable[[str], str]) -> Samples:
     with tempfile.TemporaryDirectory(dir=machine.OUT) as small, tempfile.TemporaryDirectory(dir=machine.OUT) as large:
         installations = {
-            "small": Installation(small, url_of("small"), workspaces // 10),
-            "large": Installation(large, url_of("large"), workspaces),
+            "small": Installation(small, url_of("small")).seed(workspaces // 10),
+            "large": Installation(large, url_of("large")).seed(workspaces),
         }
         for _ in range(repeats):
             for size, installation in installations.items():

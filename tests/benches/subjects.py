@@ -127,8 +127,8 @@ class Waggle(Subject):
     posted = 0
     checkpoint_at = 0.0
 
-    def __init__(self, settings: dict, template: Template) -> None:
-        self.settings = {**PLAIN, **settings}
+    def __init__(self, settings: dict, template: Template, binary: str | None = None) -> None:
+        self.settings, self.binary = {**PLAIN, **settings}, binary
         self.town, self.channels = template.town, template.town.channels
         self.data = tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
         shutil.copytree(template.data, self.data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.sock"))
@@ -138,7 +138,7 @@ class Waggle(Subject):
         os.sync()
 
     def start(self, core: int | None) -> Node:
-        node = Node(core, self.settings, self.data)
+        node = Node(core, self.settings, self.data, self.binary)
         self.node, self.port = node, node.port
         # The start commits too.
         self.checkpoint_at = time.monotonic() + CHECKPOINT_SECONDS

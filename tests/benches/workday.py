@@ -41,6 +41,8 @@ from subjects import UNINDEXED
 
 SECONDS = float(os.environ.get("WORKDAY_SECONDS", "10"))
 LATENCY_SECONDS = latency.SAMPLE_SECONDS * SECONDS / 10
+# A cluster's sample covers the work that its nodes do once a minute.
+CLUSTER_SECONDS = 6 * SECONDS
 # In the busy day, people act this many times as often.
 BUSY_SPEED = 3
 # A database serves this share of the people, because it shares the cores with the node and the clients.
@@ -48,6 +50,8 @@ DATABASE_SCALE = 0.5
 # The index's commit and the store's checkpoint follow the last post within the first time. People who have just
 # become idle send their heartbeats together, so only a multiple of the second gives the mean.
 SETTLE_SECONDS, HEARTBEAT_SECONDS = 3.2 * SECONDS, 2 * SECONDS
+# An idle store writes its checkpoint within this time. With fewer people, a day reaches none within a sample's limit.
+IDLE_CHECKPOINT_SECONDS, WHOLE_CYCLE_PEOPLE_MIN = 5, 2000
 # One sender posts this many messages in a row, and pauses so that the store does not grow by much.
 SEQUENTIAL_POSTS, SEQUENCE_PAUSE_SECONDS = 100, 1
 FILE_POSTS, FILE_CHANNELS = 32_000, 32
@@ -88,14 +92,23 @@ def each_build(start: Callable[[Build], contextlib.AbstractContextManager]) -> I
         yield deployments
 
 
-def measure_days(samples: Samples, deployments: dict[str, Deployment], repeats: int) -> None:
+def measure_days(
+    samples: Samples,
+    deployments: dict[str, Deployment],
+    repeats: int,
+    seconds: float = LATENCY_SECONDS,
+    is_whole: bool = False,
+) -> None:
+    """With `is_whole`, a sample runs from one checkpoint of the embedded store to the next, so it has all its work."""
     for prefix, deployment in [*deployments.items()] * repeats:
         # A deployment that is measured alone keeps its pace between the samples.
         if not deployment.is_working:
             deployment.pace(DAY)
-        add(samples, f"{prefix}day.", deployment.sample(LATENCY_SECONDS))
+        wait = deployment.wait_for_checkpoint if is_whole else time.sleep
+        add(samples, f"{prefix}day.", deployment.sample(seconds, wait))
         if len(deployments) > 1:
             deployment.finish()
+            time.sleep(IDLE_CHECKPOINT_SECONDS)
 
 
 def post_in_sequence(deployment: Deployment, seconds: float) -> None:
@@ -156,7 +169,7 @@ def embedded(repeats: int, scale: float) -> Samples:
     samples, seed, factor = Samples("workday"), Seed(scale), file_factor(int(FILE_POSTS * min(scale, 1)))
     samples.add(file_factor=round(factor, 3))
     with each_build(lambda build: one_node(seed, build, {})) as deployments:
-        measure_days(samples, deployments, repeats)
+        measure_days(samples, deployments, repeats, is_whole=seed.people >= WHOLE_CYCLE_PEOPLE_MIN)
         measure_parts(samples, deployments)
     # Counting the rows takes a backup, which would be slow with the old logs.
     with young_node(seed) as young:
@@ -169,7 +182,7 @@ def in_cluster(repeats: int, scale: float) -> Samples:
     """The planner counts the index separately, so it is off."""
     samples, seed = Samples("workday-cluster"), Seed(scale)
     with each_build(lambda build: six_nodes(seed, build, UNINDEXED)) as deployments:
-        measure_days(samples, deployments, repeats)
+        measure_days(samples, deployments, repeats, seconds=CLUSTER_SECONDS)
         measure_parts(samples, deployments)
     return samples
 
