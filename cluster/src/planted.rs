@@ -273,6 +273,13 @@ bugs! {{
     /// A read in the Cassandra engine shares a query that was sent before the read began.
     ReadJoinsSentQuery: "read-joins-sent-query" breaks "cassandra",
 
+    /// A read of a shard returns a head that no replica may have.
+    VisibleCountsAsDurable: "visible-counts-as-durable" breaks "rows",
+    /// A commit on a shard's new primary confirms a read of its old one.
+    ConfirmedByAnotherServer: "confirmed-by-another-server" breaks "rows",
+    /// A process does not check that a shard still has its commits.
+    LostCommitsUnnoticed: "lost-commits-unnoticed" breaks "rows",
+
     /// In `sync`, an append is acknowledged without the standby's confirmation.
     SyncNotAwaited: "sync-not-awaited" breaks "homes",
     /// A returned region's logs are replaced without recovering their orphaned tails.

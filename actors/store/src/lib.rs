@@ -8,6 +8,7 @@ pub mod audit_log;
 pub mod batcher;
 pub mod bulk;
 pub mod by_timestamp;
+pub mod capture;
 mod compat;
 pub mod erasure;
 #[doc(hidden)]

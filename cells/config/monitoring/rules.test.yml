@@ -362,6 +362,39 @@ tests:
               runbook_url: docs/operating/alerts.md#wagglecertificateexpiring
       - { eval_time: 4m, alertname: WaggleCertificateExpiring, exp_alerts: [] }
 
+  - name: A shard fails over quickly, and later stays down.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_mysql_shard_unreachable{instance="a:1", shard="80-"}', values: 0x3 1x1 0x13 1x19 0x20 }
+    alert_rule_test:
+      - { eval_time: 1m15s, alertname: WaggleShardUnreachable, exp_alerts: [] }
+      - eval_time: 9m
+        alertname: WaggleShardUnreachable
+        exp_alerts:
+          - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu, shard: 80- }
+            exp_annotations:
+              summary: a cannot use MySQL on shard 80-.
+              runbook_url: docs/operating/alerts.md#waggleshardunreachable
+      - { eval_time: 12m, alertname: WaggleShardUnreachable, exp_alerts: [] }
+
+  - name: One busy shard is split into two that share the load, until one of them takes most of it.
+    interval: 1m
+    input_series:
+      - { series: 'waggle_mysql_changes_total{instance="a:1", shard="-"}', values: 0+24000x40 960000x100 }
+      - { series: 'waggle_mysql_changes_total{instance="a:1", shard="-80"}', values: _x40 0+12000x100 }
+      - { series: 'waggle_mysql_changes_total{instance="a:1", shard="80-"}', values: _x40 0+12000x49 600000+36000x50 }
+    alert_rule_test:
+      - { eval_time: 39m, alertname: WaggleShardHot, exp_alerts: [] }
+      - { eval_time: 89m, alertname: WaggleShardHot, exp_alerts: [] }
+      - eval_time: 130m
+        alertname: WaggleShardHot
+        exp_alerts:
+          - exp_labels: { severity: ticket, shard: 80- }
+            exp_annotations:
+              summary: Shard 80- takes more than twice the changes of the others.
+              runbook_url: docs/operating/alerts.md#waggleshardhot
+
   - name: PostgreSQL fails over quickly, and later has faults that last.
     interval: 15s
     input_series:

@@ -252,6 +252,28 @@ groups:
           summary: "Writes of {{ $labels.node }} to PostgreSQL keep failing."
           runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglepostgreswritesfail"
 
+      - alert: WaggleShardUnreachable
+        expr: |
+          (waggle_mysql_shard_unreachable == 1)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.node }} cannot use MySQL{{ with $labels.shard }} on shard {{ . }}{{ end }}."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleshardunreachable"
+
+      # The right side is the average of the other shards that take changes. With one shard, it is not a number.
+      - alert: WaggleShardHot
+        expr: |
+          (sum by (shard) (rate(waggle_mysql_changes_total[5m])) > 100)
+          > 2 * (scalar(sum(rate(waggle_mysql_changes_total[5m]))) - sum by (shard) (rate(waggle_mysql_changes_total[5m])))
+          / (scalar(count(sum by (shard) (rate(waggle_mysql_changes_total[5m])) > 0)) - 1)
+        for: 30m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Shard {{ $labels.shard }} takes more than twice the changes of the others."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleshardhot"
+
       - alert: WaggleStoreUnsafe
         expr: max(waggle_store_unsafe_settings) > 0
         for: 2m

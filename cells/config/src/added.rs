@@ -36,6 +36,8 @@ pub struct Added {
     pub node: NodeAdded,
     /// PostgreSQL, in place of the embedded store.
     pub postgres: cells_store_postgres::Config,
+    /// MySQL, MariaDB or Vitess, in place of the embedded store.
+    pub mysql: cells_store_mysql::Config,
     /// The mail server's connection limit and OAuth login.
     pub notifications: cells_settings::notifications::Added,
 }

@@ -10,14 +10,21 @@ pub enum DatabaseConfig {
     Cassandra(cells_store_cassandra::Config),
     /// PostgreSQL.
     Postgres(cells_store_postgres::Config),
+    /// MySQL, MariaDB or Vitess.
+    MySql(cells_store_mysql::Config),
 }
 
 /// Returns the sections' URLs for a value of `--store`, which replaces any other configured database.
-pub(super) fn urls(store: &str) -> [(&'static str, &str); 2] {
-    match cells_store_postgres::is_url(store.trim_start_matches(['"', '\''])) {
-        true => [("cassandra", ""), ("postgres", store)],
-        false => [("cassandra", store), ("postgres", "")],
-    }
+pub(super) fn urls(store: &str) -> [(&'static str, &str); 3] {
+    let unquoted = store.trim_start_matches(['"', '\'']);
+    let named = if cells_store_mysql::is_url(unquoted) {
+        "mysql"
+    } else if cells_store_postgres::is_url(unquoted) {
+        "postgres"
+    } else {
+        "cassandra"
+    };
+    ["cassandra", "postgres", "mysql"].map(|section| (section, if section == named { store } else { "" }))
 }
 
 impl DatabaseConfig {
@@ -26,6 +33,15 @@ impl DatabaseConfig {
         match self {
             Self::Cassandra(config) => &config.url,
             Self::Postgres(config) => &config.url,
+            Self::MySql(config) => &config.url,
+        }
+    }
+
+    fn section(&self) -> &'static str {
+        match self {
+            Self::Cassandra(_) => "cassandra",
+            Self::Postgres(_) => "postgres",
+            Self::MySql(_) => "mysql",
         }
     }
 }
@@ -33,25 +49,39 @@ impl DatabaseConfig {
 impl Settings {
     /// Returns the configured database, or `None` for the embedded store.
     pub fn database(&self) -> Option<DatabaseConfig> {
-        let cassandra = &self.cassandra;
-        let postgres = &self.added.postgres;
-        let cassandra = cassandra.is_enabled().then(|| DatabaseConfig::Cassandra(cassandra.clone()));
-        cassandra.or_else(|| postgres.is_enabled().then(|| DatabaseConfig::Postgres(postgres.clone())))
+        self.databases().into_iter().next()
+    }
+
+    fn databases(&self) -> Vec<DatabaseConfig> {
+        let mut all = Vec::new();
+        if self.cassandra.is_enabled() {
+            all.push(DatabaseConfig::Cassandra(self.cassandra.clone()));
+        }
+        if self.added.postgres.is_enabled() {
+            all.push(DatabaseConfig::Postgres(self.added.postgres.clone()));
+        }
+        if self.added.mysql.is_enabled() {
+            all.push(DatabaseConfig::MySql(self.added.mysql.clone()));
+        }
+        all
     }
 
     pub(super) fn check_database(&self) -> Result<(), String> {
-        match self.database() {
-            Some(DatabaseConfig::Cassandra(_)) if self.added.postgres.is_enabled() => {
-                Err("cassandra.url and postgres.url are both set; a node has one store".into())
-            }
-            Some(DatabaseConfig::Cassandra(config)) => {
+        match &self.databases()[..] {
+            [] => Ok(()),
+            [one, other, ..] => Err(format!(
+                "{}.url and {}.url are both set; a node has one store",
+                one.section(),
+                other.section()
+            )),
+            [DatabaseConfig::Cassandra(config)] => {
                 config.check().map(drop).map_err(|error| error.to_string())
             }
-            Some(DatabaseConfig::Postgres(_)) if self.node.has_role(super::WITNESS_ROLE) => {
-                Err("node.roles: a witness has no postgres.url".into())
+            [only] if self.node.has_role(super::WITNESS_ROLE) => {
+                Err(format!("node.roles: a witness has no {}.url", only.section()))
             }
-            Some(DatabaseConfig::Postgres(config)) => config.check().map_err(|error| error.to_string()),
-            None => Ok(()),
+            [DatabaseConfig::Postgres(config)] => config.check().map_err(|error| error.to_string()),
+            [DatabaseConfig::MySql(config)] => config.check().map_err(|error| error.to_string()),
         }
     }
 }

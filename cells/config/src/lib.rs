@@ -275,8 +275,10 @@ fn read(path: &Path) -> Result<Table, ConfigError> {
     let mut table: Table = toml::from_str(&text).map_err(|error| {
         let why = error.to_string();
         // The error quotes its line, which may be a URL with a password.
+        let names_database =
+            |line: &str| ["postgres", "mysql", "mariadb"].iter().any(|name| line.contains(name));
         let lines: Vec<&str> =
-            why.split('\n').filter(|line| !line.contains("postgres") || !line.contains("://")).collect();
+            why.split('\n').filter(|line| !names_database(line) || !line.contains("://")).collect();
         wrong(format!("{}{}", lines.join("\n"), text_file::syntax_hint(&text)))
     })?;
     let defaults = defaults();

@@ -11,6 +11,7 @@ const SECTIONS: &[(&str, &str, &str)] = &[
     ("gateway", include_str!("../../settings/src/gateway.rs"), "Config"),
     ("storage", include_str!("../../store-redb/src/lib.rs"), "StorageConfig"),
     ("postgres", include_str!("../../store-postgres/src/config.rs"), "Config"),
+    ("mysql", include_str!("../../store-mysql/src/config.rs"), "Config"),
     ("cassandra", include_str!("../../store-cassandra/src/config.rs"), "Config"),
     ("files", include_str!("../../files/src/blobs.rs"), "Config"),
     ("events", include_str!("../../settings/src/events.rs"), "Config"),

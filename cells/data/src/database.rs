@@ -9,6 +9,7 @@ use actors_store::{LogId, Store, StoreError};
 use anyhow::Result;
 use cells_config::DatabaseConfig;
 use cells_store_cassandra::{self as cassandra, CassandraStore, OpenError};
+use cells_store_mysql::{self as mysql, MySqlStore};
 use cells_store_postgres::{self as postgres, PostgresStore};
 use cluster::host::Host;
 use cluster::ownership::claims::Claims;
@@ -34,6 +35,17 @@ enum Kind {
         connection: Option<Arc<cassandra::Database>>,
     },
     Postgres(PostgresStore),
+    MySql(MySqlStore),
+}
+
+/// What an operator should know about a database's servers.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Findings {
+    /// What makes the cluster's health fail.
+    pub issues: Vec<String>,
+    /// What makes no check fail.
+    pub warnings: Vec<String>,
 }
 
 fn unknown_engine() -> ! {
@@ -56,6 +68,10 @@ impl OpenDatabase {
             DatabaseConfig::Postgres(config) => {
                 let connected = postgres::connect(host, config).await;
                 Kind::Postgres(connected.map_err(|error| OpenError::Setting(error.to_string()))?)
+            }
+            DatabaseConfig::MySql(config) => {
+                let connected = mysql::connect(host, config).await;
+                Kind::MySql(connected.map_err(|error| OpenError::Setting(error.to_string()))?)
             }
             _ => unknown_engine(),
         }))
@@ -86,6 +102,14 @@ impl OpenDatabase {
                 }
                 Kind::Postgres(database.open().await?)
             }
+            DatabaseConfig::MySql(mut config) => {
+                config.timeout_ms = config.timeout_ms.max(COPY_TIMEOUT_MS_MIN);
+                let database = mysql::Database::connect(host, &config).await?;
+                if !creates && database.schema_version().await? == 0 {
+                    return Ok(None);
+                }
+                Kind::MySql(database.open().await?)
+            }
             _ => unknown_engine(),
         })))
     }
@@ -95,10 +119,11 @@ impl OpenDatabase {
         match &self.0 {
             Kind::Cassandra { store, .. } => Arc::new(store.clone()),
             Kind::Postgres(store) => Arc::new(store.clone()),
+            Kind::MySql(store) => Arc::new(store.rows().clone()),
         }
     }
 
-    /// Returns the source of this node's backups. Every node calls it once, because Cassandra's take part in all.
+    /// Returns the source of this node's backups. Every node calls it once, because a capture needs all nodes.
     pub fn for_backups(&self, host: &Host) -> backup::Database {
         match self.0.clone() {
             Kind::Cassandra { store, .. } => backup::Database::on_cassandra(host, store),
@@ -106,6 +131,7 @@ impl OpenDatabase {
                 let store = store.clone();
                 Box::pin(async move { store.snapshot().await })
             }),
+            Kind::MySql(store) => backup::Database::on_shards(host, store.rows().clone()),
         }
     }
 
@@ -121,7 +147,7 @@ impl OpenDatabase {
         let identity = crate::store_identity::establish(host, &*store).await?;
         Ok(match &self.0 {
             Kind::Cassandra { keyspace, .. } => identity.in_keyspace(keyspace),
-            Kind::Postgres(_) => identity,
+            Kind::Postgres(_) | Kind::MySql(_) => identity,
         })
     }
 
@@ -130,6 +156,7 @@ impl OpenDatabase {
         match &self.0 {
             Kind::Cassandra { .. } => std::future::pending().await,
             Kind::Postgres(store) => store.went_back().await,
+            Kind::MySql(store) => store.session().went_back().await,
         }
     }
 
@@ -138,6 +165,7 @@ impl OpenDatabase {
         match &self.0 {
             Kind::Cassandra { .. } => None,
             Kind::Postgres(store) => store.went_back_at(),
+            Kind::MySql(store) => store.session().went_back_at(),
         }
     }
 
@@ -146,13 +174,29 @@ impl OpenDatabase {
         match &self.0 {
             Kind::Cassandra { .. } => Ok(Vec::new()),
             Kind::Postgres(store) => Ok(store.report().await?.unsafe_settings),
+            Kind::MySql(store) => Ok(store.report().await?.unsafe_settings),
         }
     }
 
-    /// Returns what PostgreSQL's servers show of their settings and roles, or `None` for Cassandra.
+    /// Asks the servers for their settings and roles. Cassandra's faults prevent the start instead.
+    pub async fn findings(&self) -> Result<Findings, StoreError> {
+        Ok(match &self.0 {
+            Kind::Cassandra { .. } => Findings::default(),
+            Kind::Postgres(store) => {
+                let report = store.report().await?;
+                Findings { warnings: report.warnings(), issues: report.issues }
+            }
+            Kind::MySql(store) => {
+                let report = store.report().await?;
+                Findings { warnings: report.warnings(), issues: report.issues }
+            }
+        })
+    }
+
+    /// Returns what PostgreSQL's servers show of their settings and roles, or `None` for other engines.
     pub async fn report(&self) -> Result<Option<postgres::Report>, StoreError> {
         match &self.0 {
-            Kind::Cassandra { .. } => Ok(None),
+            Kind::Cassandra { .. } | Kind::MySql(_) => Ok(None),
             Kind::Postgres(store) => store.report().await.map(Some),
         }
     }
@@ -164,6 +208,7 @@ impl OpenDatabase {
                 Ok(connection.as_ref().expect("only a copy asks this").listed_users().await)
             }
             Kind::Postgres(store) => Ok((store.other_users().await?, Vec::new())),
+            Kind::MySql(store) => Ok((store.session().other_users().await?, Vec::new())),
         }
     }
 
@@ -171,7 +216,7 @@ impl OpenDatabase {
     pub(crate) async fn some_logs(&self, count: usize) -> Result<Vec<LogId>, StoreError> {
         match &self.0 {
             Kind::Cassandra { store, .. } => store.logs(None, count).await,
-            Kind::Postgres(store) => Ok(store.all_heads().await?.into_iter().map(|(log, _)| log).collect()),
+            _ => Ok(self.engine().all_heads().await?.into_iter().map(|(log, _)| log).collect()),
         }
     }
 
@@ -180,6 +225,7 @@ impl OpenDatabase {
         match &self.0 {
             Kind::Cassandra { store, .. } => store.unfinished_copy().await,
             Kind::Postgres(store) => store.unfinished_copy().await,
+            Kind::MySql(store) => store.rows().unfinished_copy().await,
         }
     }
 
@@ -188,6 +234,7 @@ impl OpenDatabase {
         match &self.0 {
             Kind::Cassandra { store, .. } => store.begin_copy(fingerprint).await,
             Kind::Postgres(store) => store.begin_copy(fingerprint).await,
+            Kind::MySql(store) => store.rows().begin_copy(fingerprint).await,
         }
     }
 
@@ -196,6 +243,7 @@ impl OpenDatabase {
             // A refusal means that a concurrent copy of the same source has finished.
             Kind::Cassandra { store, .. } => store.finish_copy().await.map(drop),
             Kind::Postgres(store) => store.finish_copy().await,
+            Kind::MySql(store) => store.rows().finish_copy().await,
         }
     }
 }

@@ -40,6 +40,8 @@ pub struct CopyRequest {
     pub cassandra: Config,
     /// The same for PostgreSQL.
     pub postgres: cells_store_postgres::Config,
+    /// The same for MySQL.
+    pub mysql: cells_store_mysql::Config,
     /// Whether a target directory is for `waggle up`.
     pub is_for_up: bool,
 }
@@ -47,13 +49,14 @@ pub struct CopyRequest {
 impl CopyRequest {
     /// Describes a copy.
     pub fn new(from: Location, to: Location, cassandra: Config, is_for_up: bool) -> Self {
-        Self { from, to, cassandra, postgres: Default::default(), is_for_up }
+        Self { from, to, cassandra, postgres: Default::default(), mysql: Default::default(), is_for_up }
     }
 
     /// Describes a copy whose databases take all but their URLs from these settings.
     pub fn with_settings(from: Location, to: Location, settings: &Settings, is_for_up: bool) -> Self {
         Self {
             postgres: settings.added.postgres.clone(),
+            mysql: settings.added.mysql.clone(),
             ..Self::new(from, to, settings.cassandra.clone(), is_for_up)
         }
     }

@@ -8,7 +8,7 @@ image:
 publicUrl: ""
 
 # Values of the machines' label topology.kubernetes.io/zone. Each becomes a cell and a StatefulSet. This needs
-# settings.postgres.url or settings.cassandra.url, settings.files.store and the Secrets of `issue-certificates`.
+# a database such as settings.postgres.url, settings.files.store and the Secrets of `issue-certificates`.
 # Empty: one standalone node.
 zones: []
 # At least 2, because an upgrade replaces one pod of every zone at the same time.

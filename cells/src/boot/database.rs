@@ -57,6 +57,7 @@ pub(super) async fn connect(host: &Host, config: &Settings) -> Result<Option<Ope
 pub(super) fn shown_url(database: &DatabaseConfig) -> String {
     match database {
         DatabaseConfig::Postgres(postgres) => cells_store_postgres::without_password(&postgres.url),
+        DatabaseConfig::MySql(mysql) => cells_store_mysql::without_password(&mysql.url),
         other => other.url().to_owned(),
     }
 }
@@ -88,11 +89,10 @@ pub(super) async fn watch(node: &Node, database: Option<&OpenDatabase>, config: 
 
 async fn read_settings(node: &Node, database: &OpenDatabase) {
     // Readiness reports a database that does not respond.
-    if let Ok(report) = database.report().await {
-        let report = report.unwrap_or_default();
-        metrics::gauge!("waggle_store_unsafe_settings").set(report.issues.len() as f64);
-        node.set_store_warnings(report.warnings());
-        node.set_store_issues(report.issues);
+    if let Ok(findings) = database.findings().await {
+        metrics::gauge!("waggle_store_unsafe_settings").set(findings.issues.len() as f64);
+        node.set_store_warnings(findings.warnings);
+        node.set_store_issues(findings.issues);
     }
 }
 

@@ -13,6 +13,7 @@ mod regions;
 mod search;
 mod store;
 mod store_copy;
+mod store_mysql;
 mod store_postgres;
 
 use super::output;

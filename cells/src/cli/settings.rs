@@ -7,8 +7,9 @@ use std::path::PathBuf;
 /// Settings that are not specific to one command.
 #[derive(Debug, Clone, Args)]
 pub(super) struct Settings {
-    /// Keep the data in a database: postgres://USER@HOST:PORT/DATABASE, or cassandra://HOST:PORT/KEYSPACE. Both take
-    /// several hosts, with commas [default: the embedded store].
+    /// Keep the data in a database: postgres://USER@HOST:PORT/DATABASE, the same with mysql://, or
+    /// cassandra://HOST:PORT/KEYSPACE. PostgreSQL and Cassandra take several hosts, with commas
+    /// [default: the embedded store].
     #[arg(long, value_name = "URL")]
     store: Option<String>,
     /// Initial content for an empty data directory.

@@ -159,6 +159,7 @@ fn check_separate(
         [
             ("cassandra.url", config.cassandra.url.clone(), String::new()),
             ("postgres.url", config.added.postgres.url.clone(), String::new()),
+            ("mysql.url", config.added.mysql.url.clone(), String::new()),
             ("files.store", config.files.store.clone(), config.files.s3_endpoint.clone()),
             ("files.folder", config.files.folder.display().to_string(), String::new()),
             ("search.index", config.search.url.clone(), config.search.index.clone()),

@@ -1,6 +1,6 @@
 //! A connection to the database, before the engine uses it: its checks, and the creation of the schema.
 
-use crate::engine::completeness;
+use crate::completeness;
 use crate::pool::Pool;
 use crate::schema::Functions;
 use crate::session::Session;

@@ -1,26 +1,27 @@
 //! The store engine for PostgreSQL. `docs/internals/design/postgres.md` explains the design.
 //!
 //! `schema.sql` holds the tables, and `functions.sql` the functions that nodes call. `session` calls them on the
-//! current primary, and `engine` builds logs, views and claims from those calls.
+//! current primary, and `cells_store_rows` builds logs, views and claims from those calls.
 
+mod completeness;
 mod config;
 mod connection;
 mod database;
-mod engine;
 mod error;
 mod pool;
 mod report;
 mod schema;
 mod session;
+mod store;
 mod tls;
 mod url;
 
 pub use config::{Config, PreparedStatements};
 pub use database::Database;
-pub use engine::PostgresStore;
 pub use error::OpenError;
 pub use report::Report;
 pub use schema::SCHEMA_VERSION;
+pub use store::PostgresStore;
 pub use url::{is_url, without_password};
 
 use cluster::host::Host;

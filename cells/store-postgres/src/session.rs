@@ -24,14 +24,10 @@
 //! Every node then exits, and so forgets the lost events. The module `confirmed` covers a commit that even the
 //! synchronous standby lacks.
 
-mod change;
 mod confirmed;
 mod read_call;
-mod reader;
 mod write_call;
 mod writer;
-
-pub(crate) use change::{Change, Range, after};
 
 use crate::Report;
 use crate::connection::{Connection, only_row};
@@ -39,42 +35,25 @@ use crate::error::Failure;
 use crate::pool::Pool;
 use crate::schema::Functions;
 use actors_store::StoreError;
+use cells_store_rows::batch::{HEARTBEAT_INTERVAL, HEARTBEATS_MISSED, Queued, WAITING_MAX};
+use cells_store_rows::reader::{self, Reader};
+use cells_store_rows::{Change, Entry, Filter, Range};
+use cluster::host::Host;
 use confirmed::Confirmed;
 use parking_lot::Mutex;
 use read_call::{Found, ReadCall, Source};
-use reader::QueuedRead;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 use write_call::WriteCall;
-use writer::{HEARTBEAT_INTERVAL, Queued, Writer};
+use writer::Writer;
 
-/// Maximum number of changes, and of reads, that wait for a connection.
-const WAITING_MAX: usize = 16_384;
-/// A process counts as stopped after it has missed this many heartbeats.
-const HEARTBEATS_MISSED: u32 = 3;
 /// Starts a snapshot. The server ends it if this process freezes, because it keeps vacuum from removing rows.
 /// A role's limit on transactions, which PostgreSQL has since version 17, would end every long backup.
 const BEGIN_SNAPSHOT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
     SET LOCAL idle_in_transaction_session_timeout = '10min';
     SELECT set_config(name, '0', true) FROM pg_settings WHERE name = 'transaction_timeout'";
-
-/// A stored row.
-#[derive(Debug, Clone)]
-pub(crate) struct Entry {
-    pub key: Vec<u8>,
-    pub value: Vec<u8>,
-}
-
-/// Further limits on each range of a read.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Filter {
-    /// The size at which a range ends, after at least two rows.
-    pub bytes_max: Option<usize>,
-    /// The highest value of the rows that are returned, as a big-endian number.
-    pub value_max: Option<u64>,
-}
 
 /// What the writer has learned, for the readers.
 #[derive(Default)]
@@ -133,8 +112,8 @@ impl Shared {
 pub(crate) struct Session {
     shared: Arc<Shared>,
     /// The writer and the reader end when these are dropped.
-    writes: mpsc::Sender<Queued>,
-    reads: mpsc::Sender<QueuedRead>,
+    writes: mpsc::Sender<Queued<Failure>>,
+    reader: Reader<Found>,
     /// Count the calls that run alone, and those that wait for that.
     running_alone: Arc<Semaphore>,
     waiting_alone: Semaphore,
@@ -158,13 +137,11 @@ impl Session {
         let writer = Writer::start(shared.clone()).await?;
         let went_back_s = writer.went_back_s();
         let (writes, queued_writes) = mpsc::channel(WAITING_MAX);
-        let (reads, queued_reads) = mpsc::channel(WAITING_MAX);
         pool.host.spawn_critical("postgres writer", writer.run(queued_writes));
-        pool.host.spawn_critical("postgres reader", reader::run(shared.clone(), queued_reads));
         Ok(Self {
+            reader: Reader::start(shared.clone()),
             shared,
             writes,
-            reads,
             // Large reads leave a connection to the small ones, unless there is only one.
             running_alone: Arc::new(Semaphore::new((beside_writer - 1).max(1))),
             waiting_alone: Semaphore::new(WAITING_MAX),
@@ -172,8 +149,8 @@ impl Session {
         })
     }
 
-    pub fn now_us(&self) -> u64 {
-        self.shared.pool.host.now_us()
+    pub fn host(&self) -> &Host {
+        &self.shared.pool.host
     }
 
     /// Completes when the store has lost commits, or was replaced by another.
@@ -189,8 +166,8 @@ impl Session {
 
     /// Hands a change to the writer. During an outage, it waits for the next search for the primary.
     async fn queue_write(&self, change: Change) -> Result<bool, StoreError> {
-        let (reply, outcome) = oneshot::channel();
-        self.writes.try_send(Queued { change, reply }).map_err(|_| StoreError::Busy)?;
+        let (queued, outcome) = Queued::new(Arc::new(change));
+        self.writes.try_send(queued).map_err(|_| StoreError::Busy)?;
         match self.shared.pool.in_time(async { Ok(outcome.await) }).await {
             Ok(Ok(outcome)) => outcome.map_err(Failure::of_write),
             Ok(Err(_)) => Err(StoreError::Unknown("the store was closed".into())),
@@ -306,13 +283,8 @@ impl Session {
             return Ok(None);
         }
         self.shared.check_available()?;
-        let (reply, outcome) = oneshot::channel();
-        self.reads.try_send(QueuedRead { ranges: ranges.to_vec(), reply }).map_err(|_| StoreError::Busy)?;
-        match self.shared.pool.in_time(async { Ok(outcome.await) }).await {
-            Ok(Ok(outcome)) => outcome,
-            Ok(Err(_)) => Err(StoreError::Unavailable("the store was closed".into())),
-            Err(late) => Err(late.of_read()),
-        }
+        let outcome = self.shared.pool.in_time(async { Ok(self.reader.read(ranges).await) }).await;
+        outcome.map_err(Failure::of_read)?
     }
 
     async fn read_alone(

@@ -44,8 +44,9 @@ pub(super) fn prepare(
     let written = fs::create_dir_all(&data).and_then(|()| fs::write(&file, table.to_string()));
     written.map_err(|error| PlanError::File(file.clone(), error))?;
     // The environment may hold these settings for the other nodes.
-    let own = ["gateway.metrics_listen=", "cassandra.url=", "postgres.url=", "node.region=witness"]
-        .map(String::from);
+    let own =
+        ["gateway.metrics_listen=", "cassandra.url=", "postgres.url=", "mysql.url=", "node.region=witness"]
+            .map(String::from);
     let sets = sets.iter().filter(|set| set.starts_with("log.")).cloned().chain(own).collect();
     Ok(NodeSpec { name: NAME.to_owned(), file, sets })
 }

@@ -1,4 +1,4 @@
-//! Brings a copy of a keyspace, whose rows were read at different times, to one moment.
+//! Brings a copy of a database, whose rows were read at different times, to one moment.
 //!
 //! It repeats the [captured](Capture) appends up to a cut. A log that cannot be continued, because a node has missed
 //! the capture or replication has replaced the log, is copied again. Its rows are then newer, so a further cut follows.
@@ -6,9 +6,9 @@
 use super::staging::CONCURRENT_LOGS;
 use super::work_folder::WorkFolder;
 use actors_store::bulk::{Bucket, Row};
+use actors_store::capture::{Capture, CaptureStore, Cut};
 use actors_store::{Appended, LogId, Store, fence, replica};
 use anyhow::{Context, Result, bail, ensure};
-use cells_store_cassandra::{Capture, CassandraStore, Cut};
 use cells_store_redb::RedbStore;
 use cluster::host::Host;
 use cluster::ownership::claims::{Claim, Claims, SLOTS_PER_PARTITION};
@@ -48,7 +48,7 @@ pub(super) fn incomplete_log() -> Row {
 
 pub(super) struct CatchUp<'a> {
     pub(super) host: &'a Host,
-    pub(super) source: &'a CassandraStore,
+    pub(super) source: &'a dyn CaptureStore,
     pub(super) capture: &'a Capture,
     pub(super) copy: &'a RedbStore,
     pub(super) folder: &'a WorkFolder,
@@ -88,7 +88,7 @@ impl CatchUp<'_> {
         let mut broken = Vec::new();
         let mut after = None;
         loop {
-            let logs = retry(self.host, || self.source.logs(after.as_ref(), PAGE_LOGS).boxed()).await?;
+            let logs = retry(self.host, || self.source.log_page(after.clone(), PAGE_LOGS)).await?;
             let Some(last) = logs.last() else { return Ok(broken) };
             after = Some(last.clone());
             let current = retry(self.host, || self.source.heads(logs.clone())).await?;
@@ -128,7 +128,8 @@ impl CatchUp<'_> {
                 "the changes of {log:?} do not continue its copy; try again"
             );
         }
-        Ok(head == current)
+        // Finished follow-ups are recorded without an append, and a copy may leave them out.
+        Ok(Head { followed: current.followed, ..head } == current)
     }
 
     async fn copy_again(&self, log: &LogId) -> Result<()> {

@@ -3,11 +3,13 @@
 use super::catch_up::{CatchUp, incomplete_log, retry};
 use super::work_folder::WorkFolder;
 use actors_store::bulk::{BulkStore, Digest, Part, Row, receiver_gone};
+use actors_store::capture::{Capture, CaptureStore};
 use actors_store::{LogId, Store, StoreError, StoreFuture};
-use anyhow::{Context, Result, ensure};
-use cells_store_cassandra::{Capture, CassandraStore};
+use anyhow::{Context, Result};
+use cells_store_cassandra::CassandraStore;
 use cells_store_redb::RedbStore;
 use cells_store_redb::dump::OfflineStore;
+use cells_store_rows::RowStore;
 use cluster::host::Host;
 use futures::{FutureExt, StreamExt, TryStreamExt, future::try_join, stream};
 use proto::id::ChannelId;
@@ -34,7 +36,7 @@ pub struct Database {
 #[derive(Clone)]
 enum Method {
     Snapshot(Arc<dyn Fn() -> StoreFuture<Arc<dyn BulkStore>> + Send + Sync>),
-    Capture(CassandraStore),
+    Capture(Arc<dyn CaptureStore>),
 }
 
 impl Database {
@@ -49,7 +51,13 @@ impl Database {
     /// Describes a keyspace, and makes this engine take part in the backups of all nodes. Every node must call it.
     pub fn on_cassandra(host: &Host, store: CassandraStore) -> Self {
         host.spawn("backup captures", store.clone().watch_captures());
-        Self { store: Arc::new(store.clone()), method: Method::Capture(store) }
+        Self { store: Arc::new(store.clone()), method: Method::Capture(Arc::new(store)) }
+    }
+
+    /// Like [`Self::on_cassandra`], for a store on shards.
+    pub fn on_shards(host: &Host, store: RowStore) -> Self {
+        host.spawn("backup captures", store.clone().watch_captures());
+        Self { store: Arc::new(store.clone()), method: Method::Capture(Arc::new(store)) }
     }
 }
 
@@ -82,20 +90,16 @@ impl Staging {
             Method::Capture(source) => source,
         };
         if self.capture.is_none() {
-            // Without indexes, a log that is copied again would lose its tokens.
-            ensure!(
-                source.check_migrated().await?,
-                "the keyspace has schema 1; run `waggle admin store migrate` first"
-            );
+            source.check_capturable().await?;
             let running = "another backup is running on this database; wait until it ends, or for two minutes if \
                            its node has stopped";
-            self.capture = Some(source.begin_capture().await?.context(running)?);
-            self.copy = Some(self.fill(&source).boxed().await?);
+            self.capture = Some(Capture::begin(source.clone()).await?.context(running)?);
+            self.copy = Some(self.fill(&*source).boxed().await?);
         }
         let (capture, (copy, folder)) =
             self.capture.as_ref().zip(self.copy.as_ref()).context("the copy has failed before")?;
         let at_us =
-            CatchUp { host: &self.host, source: &source, capture, copy, folder }.run().boxed().await?;
+            CatchUp { host: &self.host, source: &*source, capture, copy, folder }.run().boxed().await?;
         Ok((copy.clone(), at_us))
     }
 

@@ -32,12 +32,18 @@ pub enum Location {
     Keyspace(String),
     /// The PostgreSQL database with this URL.
     Postgres(String),
+    /// The MySQL database or Vitess keyspace with this URL.
+    MySql(String),
 }
 
 impl FromStr for Location {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        if cells_store_mysql::is_url(text) {
+            let config = cells_store_mysql::Config::default().with_url(text);
+            return config.check().map(|()| Self::MySql(config.url)).map_err(|error| error.to_string());
+        }
         if cells_store_postgres::is_url(text) {
             let config = cells_store_postgres::Config::default().with_url(text);
             return config.check().map(|()| Self::Postgres(config.url)).map_err(|error| error.to_string());
@@ -56,6 +62,7 @@ impl fmt::Display for Location {
             Self::Directory(path) => path.display().fmt(f),
             Self::Keyspace(url) => url.fmt(f),
             Self::Postgres(url) => cells_store_postgres::without_password(url).fmt(f),
+            Self::MySql(url) => cells_store_mysql::without_password(url).fmt(f),
         }
     }
 }
@@ -66,6 +73,7 @@ async fn connect(host: &Host, request: &CopyRequest, at: &Location, creates: boo
             DatabaseConfig::Cassandra(Config { url: url.clone(), ..request.cassandra.clone() })
         }
         Location::Postgres(url) => DatabaseConfig::Postgres(request.postgres.with_url(url)),
+        Location::MySql(url) => DatabaseConfig::MySql(request.mysql.with_url(url)),
         Location::Directory(_) => bail!("{at} is no database"),
     };
     OpenDatabase::for_copy(host, config, creates)
@@ -196,7 +204,11 @@ impl Target {
         }
         let database = connect(host, request, to, true).await?;
         let store = database.engine();
-        let kind = if matches!(to, Location::Keyspace(_)) { "keyspace" } else { "schema" };
+        let kind = match to {
+            Location::Keyspace(_) => "keyspace",
+            Location::MySql(_) => "table",
+            _ => "schema",
+        };
         if let Some(begun) = database.unfinished_copy().await? {
             ensure!(begun == fingerprint, unfinished(to, &format!("Drop that {kind} or name a new one")));
             return Ok((Self::Database { store, database }, true));

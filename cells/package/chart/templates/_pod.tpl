@@ -13,8 +13,9 @@ app.kubernetes.io/component: node
 
 {{/* The URL of the database. It is empty for the embedded store. */}}
 {{- define "waggle.database" -}}
-{{- $urls := list (dig "postgres" "url" "" .Values.settings) (dig "cassandra" "url" "" .Values.settings) | compact }}
-{{- if gt (len $urls) 1 }}{{ fail "set only one of settings.postgres.url and settings.cassandra.url" }}{{ end }}
+{{- $urls := list }}
+{{- range list "postgres" "mysql" "cassandra" }}{{ $urls = append $urls (dig . "url" "" $.Values.settings) | compact }}{{ end }}
+{{- if gt (len $urls) 1 }}{{ fail "set only one of settings.postgres.url, settings.mysql.url and settings.cassandra.url" }}{{ end }}
 {{- join "" $urls }}
 {{- end }}
 

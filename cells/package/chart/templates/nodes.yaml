@@ -1,5 +1,5 @@
 {{- if and .Values.zones (not (include "waggle.database" .)) }}
-{{- fail "zones need a replicated store: set settings.postgres.url or settings.cassandra.url" }}
+{{- fail "zones need a replicated store: set settings.postgres.url, settings.mysql.url or settings.cassandra.url" }}
 {{- end }}
 {{- range .Values.heldZones }}
 {{- if not (has . $.Values.zones) }}{{ fail (printf "heldZones names %s, which is not in zones" .) }}{{ end }}

@@ -1,6 +1,6 @@
 //! `waggle admin store`: inspects the stored data and maintains the database. Only `stat` needs a running node.
 
-use super::store_postgres as postgres;
+use super::{store_mysql as mysql, store_postgres as postgres};
 use crate::cli::stop::THREAD_STOP_TIMEOUT;
 use crate::cli::{output, table, terminal};
 use actors_admin::audit::{Action, AuditLog, Outcome};
@@ -31,8 +31,8 @@ pub(super) enum DatabaseCommand {
     /// Report the replication, durability settings and schema version of the database. Fails unless they are
     /// suitable for this build.
     Check {
-        /// Check the timestamps of all Cassandra rows, instead of 100,000 in each table. On PostgreSQL, look for the
-        /// last event of every log. Use it after a restore.
+        /// Check the timestamps of all Cassandra rows, instead of 100,000 in each table. On PostgreSQL and MySQL,
+        /// look for the last event of every log. Use it after a restore.
         #[arg(long)]
         all_rows: bool,
         #[command(flatten)]
@@ -47,10 +47,10 @@ pub(super) enum DatabaseCommand {
 /// Names the database in the same ways as `waggle serve`.
 #[derive(Debug, Args)]
 pub(super) struct DatabaseArgs {
-    /// The database: postgres://USER@HOST:PORT/DATABASE, or cassandra://HOST:PORT/KEYSPACE.
+    /// The database: postgres://USER@HOST:PORT/DATABASE, the same with mysql://, or cassandra://HOST:PORT/KEYSPACE.
     #[arg(long, value_name = "URL")]
     store: Option<String>,
-    /// A node's configuration file, for its section `postgres` or `cassandra`.
+    /// A node's configuration file, for its section `postgres`, `mysql` or `cassandra`.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Override any setting. May be repeated.
@@ -63,6 +63,7 @@ impl DatabaseArgs {
     fn with_database<T>(
         self,
         on_postgres: impl AsyncFnOnce(&Host, &cells_store_postgres::Config) -> Result<T>,
+        on_mysql: impl AsyncFnOnce(&Host, &cells_store_mysql::Config) -> Result<T>,
         on_cassandra: impl AsyncFnOnce(Database) -> Result<T>,
     ) -> Result<T> {
         let flags = self.store.map(|url| ("--store", "cassandra", "url", url)).into_iter().collect();
@@ -79,6 +80,7 @@ impl DatabaseArgs {
         let result = machine.block_on(Box::pin(async {
             match &config {
                 DatabaseConfig::Postgres(config) => on_postgres(&host, config).await,
+                DatabaseConfig::MySql(config) => on_mysql(&host, config).await,
                 _ => on_cassandra(Database::connect(&host, &settings.cassandra).await?).await,
             }
         }));
@@ -92,12 +94,14 @@ impl DatabaseCommand {
         let result = match self {
             Self::Migrate { dry_run, database } => database.with_database(
                 async |host, config| postgres::migrate(host, config, dry_run, json).await,
+                async |host, config| mysql::migrate(host, config, dry_run, json).await,
                 async |database| migrate(&database, dry_run, json).await,
             ),
             Self::Copy(copy) => return copy.run(json),
             Self::MarkRestored(mark) => mark.run(json),
             Self::Check { all_rows, database } => database.with_database(
                 async |host, config| postgres::check(host, config, all_rows, json).await,
+                async |host, config| mysql::check(host, config, all_rows, json).await,
                 async |database| check(&database, all_rows, json).await,
             ),
         };

@@ -18,7 +18,7 @@ pub(super) struct StoreCopy {
     /// The target, in the same form. It must be empty, or hold an interrupted copy of the same source.
     #[arg(long, value_name = "STORE")]
     to: String,
-    /// A configuration file with the other settings of the sections `postgres` and `cassandra`.
+    /// A configuration file with the other settings of the sections `postgres`, `mysql` and `cassandra`.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Override any setting, such as cassandra.username. May be repeated.
@@ -63,7 +63,7 @@ impl StoreCopy {
 pub(super) struct MarkRestored {
     /// A data directory, or a database's URL as for `waggle serve --store`.
     store: String,
-    /// A configuration file with the other settings of the sections `postgres` and `cassandra`.
+    /// A configuration file with the other settings of the sections `postgres`, `mysql` and `cassandra`.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Override any setting, such as cassandra.username. May be repeated.

@@ -1,10 +1,13 @@
 //! One call of the function `read` in `functions.sql`: its arguments, and the rows of each range.
 
-use super::change::{Range, Table};
-use super::{Entry, Filter, Shared, count_statement};
+use super::{Shared, count_statement};
 use crate::connection::Connection;
 use crate::error::Failure;
 use crate::schema::Functions;
+use actors_store::StoreError;
+use cells_store_rows::reader::{Calls, RANGE_BYTES_MAX, RANGE_ROWS_MAX};
+use cells_store_rows::{Entry, Filter, Range, Table};
+use cluster::host::Host;
 use std::collections::BTreeMap;
 use tokio_postgres::Row;
 use tokio_postgres::types::{ToSql, Type};
@@ -35,6 +38,12 @@ pub(super) struct ReadCall<'a> {
     count: usize,
 }
 
+/// Returns a range's limit as the function takes it, and at most `rows_max`.
+fn signed_limit(range: &Range, rows_max: usize) -> i32 {
+    let limit = i32::try_from(range.limit.min(rows_max)).unwrap_or(i32::MAX);
+    if range.is_reversed { -limit } else { limit }
+}
+
 impl<'a> ReadCall<'a> {
     /// Asks for at most `rows_max` rows of each range.
     pub fn new(
@@ -59,7 +68,7 @@ impl<'a> ReadCall<'a> {
             } else {
                 call.lows.push(&range.low);
                 call.highs.push(&range.high);
-                call.limits.push(range.signed_limit(rows_max));
+                call.limits.push(signed_limit(range, rows_max));
                 call.positions.push(call.count);
             }
             call.count += 1;
@@ -105,10 +114,42 @@ impl<'a> ReadCall<'a> {
                 number => &self.positions[number - 1..number],
             };
             for position in positions {
-                found[*position].entries.push(Entry { key: key.to_vec(), value: row.try_get(2)? });
+                found[*position].entries.push(Entry::new(key.to_vec(), row.try_get(2)?));
                 found[*position].written_by.extend(row.try_get::<_, Option<i64>>(3)?.map(|id| id as u32));
             }
         }
         Ok(found)
+    }
+}
+
+fn may_be_cut_short(range: &Range, found: &Found) -> bool {
+    let bytes: usize = found.entries.iter().map(|entry| entry.value.len()).sum();
+    let count = found.entries.len();
+    count < range.limit && (count >= RANGE_ROWS_MAX || bytes >= RANGE_BYTES_MAX)
+}
+
+impl Calls for Shared {
+    type Connection = Connection;
+    type Found = Found;
+
+    fn host(&self) -> &Host {
+        &self.pool.host
+    }
+
+    async fn take_connection(&self) -> Result<Connection, StoreError> {
+        Shared::take_connection(self).await
+    }
+
+    async fn read_briefly(
+        &self,
+        connection: Connection,
+        ranges: &[&Range],
+    ) -> Result<Vec<Option<Found>>, StoreError> {
+        let filter = Filter::up_to_bytes(RANGE_BYTES_MAX);
+        let call = ReadCall::new(self.functions, ranges.iter().copied(), filter, RANGE_ROWS_MAX);
+        let found = call.send(self, Source::Pooled(Box::new(connection))).await.map_err(Failure::of_read)?;
+
+        let whole = |(found, range): (Found, &&Range)| (!may_be_cut_short(range, &found)).then_some(found);
+        Ok(found.into_iter().zip(ranges).map(whole).collect())
     }
 }

@@ -1,6 +1,6 @@
 //! The arguments of one call of the function `write` in `functions.sql`.
 
-use super::change::{Action, Change, Step, Table};
+use cells_store_rows::{Action, Change, Step, Table};
 use std::collections::BTreeMap;
 use tokio_postgres::types::{ToSql, Type};
 
@@ -19,15 +19,36 @@ pub(super) struct WriteCall<'a> {
     operands: Vec<Option<&'a [u8]>>,
 }
 
+/// Returns an action's name in the function `write`.
+fn letter(action: Action) -> u8 {
+    match action {
+        Action::Swap => b's',
+        Action::MarkActive => b'a',
+        Action::Put | Action::PutNew => b'p',
+        Action::Replace => b'r',
+        Action::Delete => b'd',
+        _ => unreachable!("the function `write` takes every action"),
+    }
+}
+
+/// Orders a transaction's steps, so that all transactions lock heads and slots in the same order.
+fn lock_order(step: &Step) -> (u8, &[u8]) {
+    match step.action {
+        Action::Swap => (0, &step.key),
+        Action::MarkActive => (1, &step.key),
+        _ => (2, &[]),
+    }
+}
+
 /// Returns the swap of a change that appends to an existing log, and neither removes a row nor has a further condition.
 fn swap_of_plain_append(change: &Change) -> Option<&Step> {
-    let (swap, rest) = change.steps.split_first()?;
+    let (swap, rest) = change.steps().split_first()?;
     let has_head = swap.action == Action::Swap && swap.operand.as_ref().is_some_and(|old| !old.is_empty());
     let has_event = rest.iter().any(|step| step.action == Action::PutNew);
     let is_plain = |step: &Step| match step.action {
         Action::MarkActive | Action::PutNew => true,
         Action::Put => step.operand.is_none() && Table::of(&step.key) != Table::Head,
-        Action::Swap | Action::Replace | Action::Delete => false,
+        _ => false,
     };
     (has_head && has_event && rest.iter().all(is_plain)).then_some(swap)
 }
@@ -37,7 +58,7 @@ impl<'a> WriteCall<'a> {
     pub fn in_steps(changes: &[&'a Change]) -> Self {
         let numbered = (0..).zip(changes);
         Self::of_steps(
-            numbered.flat_map(|(number, change)| change.steps.iter().map(move |step| (number, step))),
+            numbered.flat_map(|(number, change)| change.steps().iter().map(move |step| (number, step))),
         )
     }
 
@@ -49,16 +70,16 @@ impl<'a> WriteCall<'a> {
             // A second append to a log goes as steps, which see the head that the first one has left.
             let Some(swap) = swap_of_plain_append(change).filter(|swap| !heads.contains_key(&*swap.key))
             else {
-                steps.extend(change.steps.iter().map(|step| (number, step)));
+                steps.extend(change.steps().iter().map(|step| (number, step)));
                 continue;
             };
             heads.insert(&swap.key, swap);
-            for step in &change.steps[1..] {
+            for step in &change.steps()[1..] {
                 match (step.action, Table::of(&step.key)) {
                     (Action::MarkActive, _) => steps.push((number, step)),
                     (Action::PutNew, _) => _ = new.insert(&step.key, step),
                     (_, Table::History) => _ = history.insert(&step.key, step),
-                    (_, Table::State | Table::Head) => _ = state.insert(&step.key, step),
+                    _ => _ = state.insert(&step.key, step),
                 }
             }
         }
@@ -73,16 +94,16 @@ impl<'a> WriteCall<'a> {
 
     /// Sends a change whose loss does no harm.
     pub fn upkeep(change: &'a Change) -> Self {
-        Self::of_steps(change.steps.iter().map(|step| (UPKEEP, step)))
+        Self::of_steps(change.steps().iter().map(|step| (UPKEEP, step)))
     }
 
     fn of_steps(steps: impl Iterator<Item = (i32, &'a Step)>) -> Self {
         let mut steps = Vec::from_iter(steps);
-        steps.sort_by_key(|(_, step)| step.lock_order());
+        steps.sort_by_key(|(_, step)| lock_order(step));
         let mut call = Self::default();
         for (number, step) in steps {
             call.changes.push(number);
-            call.actions.push(step.action.letter().cast_signed());
+            call.actions.push(letter(step.action).cast_signed());
             call.push_row(step);
         }
         call

@@ -5,7 +5,6 @@
 //! May lose: nothing. Each change is applied, refused, failed, or reported as unknown.
 //! Never does: send a change again whose outcome is unknown, or keep a transaction open between two round trips.
 
-use super::change::Change;
 use super::confirmed::Confirmed;
 use super::write_call::WriteCall;
 use super::{Shared, count_statement};
@@ -13,30 +12,20 @@ use crate::connection::{Parameters, only_row};
 use crate::error::{Cause, Failure};
 use crate::pool::Primary;
 use crate::schema::Functions;
+use cells_store_rows::Change;
+use cells_store_rows::batch::{self, Queued, Transactions, WENT_BACK};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 use tokio_postgres::Row;
 use tokio_postgres::types::{ToSql, Type};
 
-/// An idle process commits this often. That finds a failover, and leaves a mark by which it would notice a restore.
-pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// While a commit takes longer than this, the writer looks for a promoted standby at this interval.
 const SLOW_COMMIT: Duration = Duration::from_secs(1);
 /// Delay between two searches while there is no primary.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(250);
 /// Minimum interval between two warnings about failed writes.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
-/// A transaction takes no further change after this many, or after this many bytes.
-const BATCH_CHANGES_MAX: usize = 128;
-const BATCH_BYTES_MAX: usize = 1024 * 1024;
-const WENT_BACK: &str =
-    "the database was restored, or failed over to a server that may lack acknowledged writes";
-
-pub(super) struct Queued {
-    pub change: Change,
-    pub reply: oneshot::Sender<Result<bool, Failure>>,
-}
 
 /// The values of the table `store` that must not change while a process runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -75,17 +64,11 @@ impl Writer {
     }
 
     #[cluster::boxed]
-    pub async fn run(mut self, mut queue: mpsc::Receiver<Queued>) {
+    pub async fn run(mut self, mut queue: mpsc::Receiver<Queued<Failure>>) {
         let host = self.shared.pool.host.clone();
         while !self.shared.went_back.is_cancelled() {
-            let first = match host.timeout(HEARTBEAT_INTERVAL, queue.recv()).await {
-                Ok(None) => return,
-                first => first.ok().flatten(),
-            };
-            if queue.is_empty() {
-                host.after_ready_tasks().await;
-            }
-            let Err(mut cause) = self.commit(fill_batch(first, &mut queue)).await else { continue };
+            let Some(changes) = batch::next(&host, &mut queue).await else { return };
+            let Err(Failure { mut cause, .. }) = batch::commit(&mut self, changes).await else { continue };
             if cause == Cause::NoWrites && host.monotonic() < self.searched_at + SLOW_COMMIT {
                 continue;
             }
@@ -93,7 +76,7 @@ impl Writer {
                 cause = failure.cause;
                 self.set_outage(Some(failure.text.clone()));
                 while let Ok(unsent) = queue.try_recv() {
-                    _ = unsent.reply.send(Err(Failure::new(Cause::NoPrimary, &failure.text)));
+                    unsent.answer(Err(Failure::new(Cause::NoPrimary, &failure.text)));
                 }
                 if queue.is_closed() || self.shared.went_back.is_cancelled() {
                     return;
@@ -117,52 +100,19 @@ impl Writer {
         }
     }
 
-    /// Commits a batch and answers its callers. Fails if the primary may have changed.
-    async fn commit(&mut self, batch: Vec<Queued>) -> Result<(), Cause> {
-        let mut parts = vec![batch];
-        let mut result = Ok(());
-        while let Some(mut part) = parts.pop() {
-            let outcome = match result {
-                Ok(()) => self.send(&part).await,
-                Err(_) => Err(Failure::new(Cause::NoPrimary, "the previous write failed")),
-            };
-            match outcome.as_ref().map_err(|failure| failure.cause) {
-                Err(Cause::Rejected | Cause::Conflict | Cause::DiskFull) if part.len() > 1 => {
-                    parts.extend([part.split_off(part.len() / 2), part]);
-                    continue;
-                }
-                Ok(_) | Err(Cause::Rejected | Cause::Conflict | Cause::DiskFull) => {}
-                Err(cause) => result = Err(cause),
-            }
-            let now = self.shared.pool.host.monotonic();
-            if let Some(failure) = outcome.as_ref().err().filter(|_| now >= self.next_warning_at) {
-                tracing::warn!(cause = failure.text, "a write to PostgreSQL failed");
-                self.next_warning_at = now + WARNING_INTERVAL;
-            }
-            for (index, queued) in (0..).zip(part) {
-                // The caller may have stopped waiting.
-                _ = queued
-                    .reply
-                    .send(outcome.as_ref().map(|refused| !refused.contains(&index)).map_err(Clone::clone));
-            }
-        }
-        result
-    }
-
     /// Sends changes as one transaction, and returns the indexes of the refused ones.
     #[cluster::boxed]
-    async fn send(&self, batch: &[Queued]) -> Result<Vec<i32>, Failure> {
-        let changes: Vec<&Change> = batch.iter().map(|queued| &queued.change).collect();
+    async fn commit(&self, changes: &[&Change]) -> Result<Vec<usize>, Failure> {
         let row = match self.shared.functions {
-            Functions::Released => self.write(WriteCall::in_steps(&changes)).await?,
-            Functions::Current => match self.write(WriteCall::with_sets(&changes)).await {
+            Functions::Released => self.write(WriteCall::in_steps(changes)).await?,
+            Functions::Current => match self.write(WriteCall::with_sets(changes)).await {
                 Err(failure) if failure.cause == Cause::Conflict => {
-                    self.write(WriteCall::in_steps(&changes)).await?
+                    self.write(WriteCall::in_steps(changes)).await?
                 }
                 row => row?,
             },
         };
-        metrics::counter!("waggle_postgres_changes_total").increment(batch.len() as u64);
+        metrics::counter!("waggle_postgres_changes_total").increment(changes.len() as u64);
         let confirmed = Confirmed::parse(row.try_get(3)?, row.try_get(4)?)
             .ok_or_else(|| Failure::new(Cause::Unknown, "the server sent a snapshot in an unknown form"))?;
         let commits = row.try_get(1)?;
@@ -170,7 +120,8 @@ impl Writer {
         let mut status = self.shared.status.lock();
         status.commits = commits;
         status.confirmed = is_confirmed.then_some(confirmed);
-        Ok(row.try_get(0)?)
+        let refused: Vec<i32> = row.try_get(0)?;
+        Ok(refused.into_iter().map(|index| index as usize).collect())
     }
 
     async fn write(&self, call: WriteCall<'_>) -> Result<Row, Failure> {
@@ -246,20 +197,30 @@ impl Writer {
             went_back.cancel();
             return Err(Failure::new(Cause::NoPrimary, WENT_BACK));
         }
-        self.send(&[]).await.map(drop)
+        self.commit(&[]).await.map(drop)
     }
 }
 
-fn fill_batch(first: Option<Queued>, queue: &mut mpsc::Receiver<Queued>) -> Vec<Queued> {
-    let mut batch = Vec::new();
-    let mut bytes = 0;
-    let waiting = first.into_iter().chain(std::iter::from_fn(|| queue.try_recv().ok()));
-    for queued in waiting.filter(|queued| !queued.reply.is_closed()) {
-        bytes += queued.change.bytes();
-        batch.push(queued);
-        if batch.len() >= BATCH_CHANGES_MAX || bytes >= BATCH_BYTES_MAX {
-            break;
+impl Transactions for Writer {
+    type Failure = Failure;
+
+    async fn send(&mut self, changes: &[&Change]) -> Result<Vec<usize>, Failure> {
+        self.commit(changes).await
+    }
+
+    fn is_rejection(failure: &Failure) -> bool {
+        matches!(failure.cause, Cause::Rejected | Cause::Conflict | Cause::DiskFull)
+    }
+
+    fn not_sent() -> Failure {
+        Failure::new(Cause::NoPrimary, "the previous write failed")
+    }
+
+    fn report(&mut self, failure: &Failure) {
+        let now = self.shared.pool.host.monotonic();
+        if now >= self.next_warning_at {
+            tracing::warn!(cause = failure.text, "a write to PostgreSQL failed");
+            self.next_warning_at = now + WARNING_INTERVAL;
         }
     }
-    batch
 }
