@@ -13,6 +13,8 @@ pub mod operator;
 pub mod scheduled;
 pub mod sim_database;
 pub(crate) mod sim_directory;
+#[doc(hidden)]
+pub mod sim_shards;
 pub mod sim_store;
 pub mod slot_stability;
 pub mod store_faults;

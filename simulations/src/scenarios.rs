@@ -165,6 +165,11 @@ pub static SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::cassandra::run(world, settings)),
     },
     Scenario {
+        name: "rows",
+        about: "the row layer on simulated shards with unknown outcomes, failovers, splits and lost commits",
+        run: |world, settings| Box::pin(failover::rows::run(world, settings)),
+    },
+    Scenario {
         name: "cells",
         about: "several cells under the chaos workload, with drains, cell loss, gray cells and cuts between cells",
         run: |world, settings| Box::pin(cells::run(world, settings)),

@@ -3,6 +3,7 @@
 mod regions;
 
 use crate::harness::sim_database::SimDatabase;
+use crate::harness::sim_shards::SimShards;
 use crate::world::datagrams::address;
 use crate::world::machine::{Crash, MachineId, MachineIncarnation};
 use crate::world::{World, links};
@@ -87,8 +88,14 @@ pub struct CellNetwork {
     members: BTreeSet<NodeId>,
     store: NodeId,
     /// The database that replaces the store node, if any.
-    database: Option<SimDatabase>,
+    database: Option<Database>,
     proofs: links::PeerIdentities,
+}
+
+#[derive(Clone)]
+enum Database {
+    Cassandra(SimDatabase),
+    Rows(SimShards),
 }
 
 /// The nodes of a cluster and their machines.
@@ -139,7 +146,14 @@ impl CellNetwork {
     /// Removes the store node. Each node then runs its own Cassandra engine on this database.
     pub fn on_database(mut self, database: SimDatabase) -> Self {
         self.machines.remove(&self.store);
-        self.database = Some(database);
+        self.database = Some(Database::Cassandra(database));
+        self
+    }
+
+    /// Like [`Self::on_database`], for the engine of the SQL databases.
+    pub(crate) fn on_shards(mut self, shards: SimShards) -> Self {
+        self.machines.remove(&self.store);
+        self.database = Some(Database::Rows(shards));
         self
     }
 
@@ -231,8 +245,9 @@ impl CellNetwork {
         peering: Option<Peering>,
     ) -> Node {
         let me = self.new_incarnation(id, host);
+        let engine = self.engine(host, id).await;
         let handles = self.cluster_handles(host, &me);
-        let (store, claims) = self.store(host, id, &handles);
+        let (store, claims) = engine.unwrap_or_else(|| self.remote_store(&handles));
         let takes_users = self.proofs[&self.machine(id)].roles.has(Role::Gateway);
         let gateway_url = if takes_users { format!("http://{id}/") } else { String::new() };
         let config = Config { gateway_url, ..config.clone() };
@@ -262,12 +277,21 @@ impl CellNetwork {
         ClusterHandles { board: rpc, gossip, members: self.members.clone(), shares_url: true }
     }
 
-    /// Creates a node's engine for the database, or its client for the remote store.
-    fn store(&self, host: &Host, id: &NodeId, handles: &ClusterHandles) -> (Arc<dyn Store>, Arc<dyn Claims>) {
-        if let Some(database) = &self.database {
-            let engine = Arc::new(database.engine(host, self.machine(id)));
-            return (engine.clone(), engine);
-        }
+    /// Creates a node's engine for the database, if there is one.
+    async fn engine(&self, host: &Host, id: &NodeId) -> Option<(Arc<dyn Store>, Arc<dyn Claims>)> {
+        Some(match self.database.as_ref()? {
+            Database::Cassandra(database) => {
+                let engine = Arc::new(database.engine(host, self.machine(id)));
+                (engine.clone(), engine)
+            }
+            Database::Rows(shards) => {
+                let engine = Arc::new(shards.engine(host, self.machine(id)).await);
+                (engine.clone(), engine)
+            }
+        })
+    }
+
+    fn remote_store(&self, handles: &ClusterHandles) -> (Arc<dyn Store>, Arc<dyn Claims>) {
         let link = StoreLink::new(handles.board.clone(), self.store.clone());
         let remote = Arc::new(RemoteStore::new(Arc::new(link)));
         (remote.clone(), remote)

@@ -207,6 +207,23 @@ fn the_engine_on_a_simulated_database_replays_to_the_byte() {
     assert_counted(&runs, "world", &["crash", "pause"], 1);
 }
 
+/// Seed 4 has PostgreSQL's rows.
+#[test]
+fn the_row_layer_on_simulated_shards_replays_to_the_byte() {
+    let runs = run_twice("rows", "", "3..4");
+    assert_counted(&runs, "rows.commit", &["applied_at_once", "applied_later", "dropped"], 1);
+    assert_counted(&runs, "rows", &["failovers", "kills", "reshards", "deleted", "tails_checked"], 1);
+    assert_counted(&runs, "rows", &["losses_noticed"], 8);
+    assert_counted(&runs, "rows.rivals", &["applied", "unknown", "not_applied"], 1);
+    assert!(total(&runs, "messages") >= 50, "{runs:?}");
+}
+
+/// In this seed, a page of messages showed a post that no replica had.
+#[test]
+fn no_read_of_a_shard_returns_what_a_failover_removes() {
+    assert_counted(&simulate("rows", "", "21"), "rows", &["failovers", "tails_checked"], 1);
+}
+
 #[test]
 fn gateway_without_the_channels_role_is_drained_within_the_limits() {
     let lines = printed(start(&simulator_path(), "gateway-drain", "", "4..4", &[]));

@@ -131,6 +131,7 @@ fn arguments(bug: InjectedBug) -> RunArgs {
             "in-flight"
         }
         InjectedBug::LaterFollowUpsRecorded => "follow-ups",
+        _ if bug.breaks() == "rows" => "rows",
         _ if bug.breaks() == "homes" => "storing-regions",
         _ if matches!(bug.breaks(), "access" | "erasure" | "responses") => "surfaces",
         _ if is(Bug::needs_cassandra) => "cassandra",

@@ -1,7 +1,7 @@
 //! A keyspace is migrated while engines of this and of an older release rename workspaces, issue tokens and change
 //! schedules. Afterwards, the indexes must show what the logs hold.
 
-use super::cassandra_reader::undamaged;
+use super::engine_reader::undamaged;
 use crate::harness::sim_database::{Condition, LATE_MAX, SimDatabase};
 use crate::invariants::{availability, views};
 use crate::world::World;

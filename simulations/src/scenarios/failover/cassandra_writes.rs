@@ -1,7 +1,7 @@
 //! The write path in the Cassandra scenario: statements per post, held read marks, and the feed of a busy slot.
 
-use super::cassandra::{History, read_log};
-use super::cassandra_reader::undamaged;
+use super::engine_load::{History, read_log};
+use super::engine_reader::undamaged;
 use super::fixture::{FailoverCluster, user, workspace};
 use super::retry_until_acked;
 use crate::harness::operations;

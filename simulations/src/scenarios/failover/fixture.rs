@@ -103,6 +103,7 @@ impl FailoverCluster {
             Backend::Faulty(hook) => network.serve_store(&host(), Arc::new(HookedStore::new(memory, hook))),
             Backend::Blocked(hook) => network.serve_store(&host(), Arc::new(HookedStore::new(memory, hook))),
             Backend::Database(database) => network = network.on_database(database),
+            Backend::Shards(shards) => network = network.on_shards(shards),
         }
         let client_machine = world.machine("people", Hardware::default());
         Arc::new(Self {

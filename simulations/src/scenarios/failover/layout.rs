@@ -3,6 +3,7 @@
 use super::fixture::{GATEWAYS, NODES_MIN};
 use super::gray_cells::AppendFaults;
 use crate::harness::sim_database::SimDatabase;
+use crate::harness::sim_shards::SimShards;
 use crate::world::World;
 use crate::world::hooked_store::{AppendBlocker, ReadCounter};
 use actors_channel::config::Config;
@@ -15,6 +16,8 @@ pub(super) enum Backend {
     Blocked(AppendBlocker),
     /// Each node runs the Cassandra engine, and the store in memory stays empty.
     Database(SimDatabase),
+    /// The same with the engine of the SQL databases.
+    Shards(SimShards),
 }
 
 pub(super) struct Layout {

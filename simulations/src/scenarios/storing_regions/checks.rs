@@ -7,7 +7,7 @@ use crate::invariants::{
     availability, convergence, deletion, durability, idempotency, liveness, log_integrity,
 };
 use crate::oracle::Logs;
-use crate::scenarios::failover::cassandra::{check_views, read_log};
+use crate::scenarios::failover::engine_load::{check_views, read_log};
 use crate::world::report::{Checked, Violation};
 use actors_channel::home::{self, generation};
 use actors_store::bulk::Row;

@@ -7,7 +7,7 @@ use super::users::{self, LossWindow};
 use crate::harness::sim_database::LATE_MAX;
 use crate::invariants::{availability, durability, liveness};
 use crate::scenarios::Settings;
-use crate::scenarios::failover::cassandra::read_log;
+use crate::scenarios::failover::engine_load::read_log;
 use crate::world::World;
 use crate::world::report::Checked;
 use serde_json::json;

@@ -7,7 +7,7 @@ use super::{checks, users};
 use crate::clients::PORT;
 use crate::invariants::{availability, durability, liveness, revocation};
 use crate::scenarios::Settings;
-use crate::scenarios::failover::cassandra::read_log;
+use crate::scenarios::failover::engine_load::read_log;
 use crate::world::World;
 use crate::world::machine::{Hardware, MachineId};
 use crate::world::report::Checked;

@@ -6,7 +6,7 @@ use crate::harness::operations::{channel_id, workspace};
 use crate::harness::tenant::Tenant;
 use crate::invariants::{availability, liveness};
 use crate::plan;
-use crate::scenarios::failover::cassandra::next_operation;
+use crate::scenarios::failover::engine_load::next_operation;
 use crate::world::report::Checked;
 use actors_conversations::create_conversation::{self, NewConversation};
 use actors_model::command::{Command, Operation};

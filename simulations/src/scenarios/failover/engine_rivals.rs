@@ -1,27 +1,22 @@
 //! Two engines append to one log at the same time, and readers share each engine. Channels hide many wrong results of
-//! the store by retrying, so this part calls the store directly. It then repeats that with several logs, for which the
-//! engines close each other's journals.
+//! the store by retrying, so this part calls the store directly.
 
-use super::cassandra::read_log;
-use super::cassandra_reader::undamaged;
+use super::engine_load::read_log;
+use super::engine_reader::undamaged;
 use super::fixture::workspace;
-use crate::harness::sim_database::{Condition, LATE_MAX, SimDatabase};
 use crate::invariants::{availability, durability, read_your_writes, refusal_not_applied, views};
 use crate::world::World;
-use crate::world::machine::Hardware;
 use crate::world::report::Checked;
 use actors_channel::router::Router;
 use actors_store::{Append, Appended, BatchId, LogId, Store, StoreError};
 use cluster::host::Entropy;
-use futures::future::{try_join_all, try_join4};
+use futures::future::try_join4;
 use parking_lot::Mutex;
 use proto::id::ConversationId;
 use proto::v1::{Event, Posted, event::Body};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Number of logs that share the engines' journals.
-const JOURNALED_LOGS: u32 = 2;
 /// Number of times that each engine tries to append.
 const ATTEMPTS: u64 = 40;
 /// Maximum delay between reading the head and appending, in which the other engine may append.
@@ -35,48 +30,28 @@ struct Outcomes {
     applied: BTreeMap<u64, String>,
     /// The keys of the appends that were reported as not written.
     not_applied: Vec<String>,
+    /// The batch of each head that a read has returned, by tail.
+    heads: BTreeMap<u64, Vec<u8>>,
     appenders_done: usize,
 }
 
-struct Rivals {
+pub(super) struct Rivals {
+    /// The prefix of its counts.
+    name: &'static str,
     world: World,
     rng: Entropy,
     log: LogId,
     outcomes: Mutex<Outcomes>,
 }
 
-pub(super) async fn run(world: &World) -> Checked {
-    let database = SimDatabase::new(world, "database of rivals");
-    let machine = world.machine("rivals", Hardware::default());
-    let host = world.boot(machine);
-    let one = database.engine(&host, machine);
-    let other = database.engine(&host, machine);
-    for numbers in [0..=0, 1..=JOURNALED_LOGS] {
-        let all: Vec<_> = numbers.map(|number| Rivals::new(world, number)).collect();
-        database.set_condition(Condition::Faulty);
-        try_join_all(all.iter().map(|rivals| rivals.compete(&one, &other)).collect::<Vec<_>>()).await?;
-        database.set_condition(Condition::Healthy);
-        world.sleep(LATE_MAX).await;
-        let store = database.engine(&host, machine);
-        for rivals in &all {
-            rivals.check_outcomes(&store).await?;
-        }
-        store
-            .enable_journals()
-            .await
-            .map_err(|error| availability::failed("cannot enable journals", error))?;
-    }
-    Ok(())
-}
-
 impl Rivals {
-    fn new(world: &World, number: u32) -> Self {
+    pub(super) fn new(name: &'static str, world: &World, number: u32) -> Self {
         let log = LogId::new(workspace(), ConversationId::parse(&format!("C{number}")).expect("a valid ID"));
         let rng = world.entropy(&format!("rivals/{number}"));
-        Self { world: world.clone(), rng, log, outcomes: Mutex::default() }
+        Self { name, world: world.clone(), rng, log, outcomes: Mutex::default() }
     }
 
-    async fn compete(&self, one: &dyn Store, other: &dyn Store) -> Checked {
+    pub(super) async fn compete(&self, one: &dyn Store, other: &dyn Store) -> Checked {
         try_join4(self.append(one, other), self.append(other, one), self.read(one), self.read(other))
             .await
             .map(drop)
@@ -90,13 +65,23 @@ impl Rivals {
         self.outcomes.lock().applied.keys().next_back().copied().unwrap_or(0)
     }
 
-    /// Returns the log's tail, which must cover every append that was acknowledged before the call.
+    /// Returns the log's tail, which must cover every append that was acknowledged or read before the call.
     async fn tail(&self, store: &dyn Store) -> Checked<Option<u64>> {
         let acked = self.acked_tail();
+        let read = self.outcomes.lock().heads.keys().next_back().copied().unwrap_or(0);
         let Some(head) = undamaged(store.head(&self.log).await)? else { return Ok(None) };
-        let tail = head.map_or(0, |(_, head)| head.tail);
+        let tail = head.as_ref().map_or(0, |(_, head)| head.tail);
         read_your_writes::INVARIANT
             .check(tail >= acked, || format!("the tail is {tail}, although seq {acked} was acknowledged"))?;
+        durability::INVARIANT
+            .check(tail >= read, || format!("the tail is {tail}, although a read returned {read}"))?;
+
+        if let Some((_, head)) = head {
+            let earlier = self.outcomes.lock().heads.insert(tail, head.batch.clone());
+            durability::INVARIANT.check(earlier.is_none_or(|batch| batch == head.batch), || {
+                format!("reads have returned two different appends that end at seq {tail}")
+            })?;
+        }
         Ok(Some(tail))
     }
 
@@ -115,16 +100,16 @@ impl Rivals {
                     let earlier = outcomes.applied.insert(tail + 1, key);
                     durability::INVARIANT
                         .check(earlier.is_none(), || format!("seq {} was acknowledged twice", tail + 1))?;
-                    "cassandra.rivals.applied"
+                    "applied"
                 }
-                Err(StoreError::Unknown(_)) => "cassandra.rivals.unknown",
+                Err(StoreError::Unknown(_)) => "unknown",
                 result => {
                     undamaged(result)?;
                     outcomes.not_applied.push(key);
-                    "cassandra.rivals.not_applied"
+                    "not_applied"
                 }
             };
-            self.world.count(counter, 1);
+            self.world.count(&format!("{}.rivals.{counter}", self.name), 1);
         }
         self.outcomes.lock().appenders_done += 1;
         Ok(())
@@ -154,13 +139,13 @@ impl Rivals {
                 views::INVARIANT.check(seqs.iter().copied().eq(1..=tail), || {
                     format!("a snapshot at tail {tail} has the keys of the seqs {seqs:?}")
                 })?;
-                self.world.count("cassandra.snapshots_checked", 1);
+                self.world.count(&format!("{}.snapshots_checked", self.name), 1);
             }
         }
         Ok(())
     }
 
-    async fn check_outcomes(&self, store: &dyn Store) -> Checked {
+    pub(super) async fn check_outcomes(&self, store: &dyn Store) -> Checked {
         let events = undamaged(read_log(store, &self.log).await)?;
         let events =
             events.ok_or_else(|| availability::INVARIANT.violation("cannot read the log of the rivals"))?;

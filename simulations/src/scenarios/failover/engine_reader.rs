@@ -1,13 +1,12 @@
 //! A reader with its own engine, which checks a channel while the cluster writes to it.
 
-use super::cassandra::{History, read_log};
+use super::engine_load::{History, read_log};
 use crate::fold::ConversationFold;
 use crate::invariants::{deletion, durability, log_integrity, views};
 use crate::oracle::logs::{content, is_redacted};
 use crate::world::World;
 use crate::world::report::Checked;
 use actors_store::{LogId, MessageRange, Store, StoreError};
-use cells_store_cassandra::CassandraStore;
 use parking_lot::Mutex;
 use proto::v1::{Event, MessageRow};
 use std::sync::Arc;
@@ -26,13 +25,19 @@ pub(super) fn undamaged<T>(result: Result<T, StoreError>) -> Checked<Option<T>> 
     }
 }
 
-pub(super) async fn run(world: World, store: CassandraStore, history: Arc<Mutex<History>>, log: LogId) {
+pub(super) async fn run(
+    name: &str,
+    world: World,
+    store: Arc<dyn Store>,
+    history: Arc<Mutex<History>>,
+    log: LogId,
+) {
     let rng = world.entropy(&format!("reader/{log:?}"));
     while !history.lock().is_over {
         world.sleep(Duration::from_millis(rng.below(GAP_MS_MAX))).await;
         let acked = history.lock().acks.get(&log).and_then(|acks| acks.last()).map_or(0, |ack| ack.seq);
-        match check(&store, &log, acked).await {
-            Ok(is_complete) => world.count("cassandra.tails_checked", u64::from(is_complete)),
+        match check(&*store, &log, acked).await {
+            Ok(is_complete) => world.count(&format!("{name}.tails_checked"), u64::from(is_complete)),
             Err(violation) => return world.violate(violation),
         }
     }
