@@ -173,6 +173,8 @@ def derived(benchmark: str, samples: dict[str, list[float]], known: Costs) -> Co
                 # The difference can be within the spread between runs.
                 "index_mib": max(INDEX_SHARE_MIN_MIB, medians["indexed.mib"] - medians["few.mib"]),
             }
+        case "workday-mysql":
+            return {"mysql_cpu_factor": medians["cpu_factor"], "mysql_bytes_factor": medians["bytes_factor"]}
         case "workday-cassandra" | "workday-postgres":
             # The rise between the two highest rates leaves out the server's idle time.
             engine = benchmark.removeprefix("workday-")

@@ -28,7 +28,7 @@ CHECKPOINT_POLL_SECONDS = 2
 COUNTERS = {
     "calls": re.compile(r'waggle_store_calls_total\S*[{,]op\w*="(\w+)"'),
     "messages": re.compile(r'waggle_cell_messages_total\S*kind="(\w+)"'),
-    "statements": re.compile(r'waggle_(?:cassandra|postgres)_statements_total\S*kind="(\w+)"'),
+    "statements": re.compile(r'waggle_(?:cassandra_statements|postgres_statements|mysql_calls)_total\S*kind="(\w+)"'),
 }
 Figures = dict[str, float]
 

@@ -10,6 +10,8 @@ import programs
 from rows import Samples
 
 KILLS, LISTENERS = 20, 5000
+# Vitess takes much of the machine.
+VITESS_LISTENERS = 200
 SECONDS = {"s": 1, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
 
 
@@ -31,6 +33,17 @@ def postgres_failover(repeats: int, scale: float) -> Samples:
     return samples
 
 
+def vitess_changes(repeats: int, scale: float) -> Samples:
+    """A reshard, a planned reparent and the loss of a shard, under the kill test's load."""
+    samples, sockets = Samples("vitess-changes"), str(max(1, int(VITESS_LISTENERS * scale)))
+    for _ in range(repeats):
+        for test in ("a_split", "a_reparent"):
+            output = run_kill_test(f"kill::mysql::{test}", WAGGLE_SOCKETS=sockets)
+            waits = re.findall(r"the (reshard|reparent|other shard): the longest wait was ([\d.]+) s", output)
+            samples.add(**{f"{event.replace(' ', '_')}_s": float(seconds) for event, seconds in waits})
+    return samples
+
+
 def kills(_repeats: int, scale: float) -> Samples:
     """The cluster's kill test, in which each kill is a sample."""
     samples = Samples("kills")
@@ -42,4 +55,4 @@ def kills(_repeats: int, scale: float) -> Samples:
     return samples
 
 
-ROWS = {"kills": kills, "postgres-failover": postgres_failover}
+ROWS = {"kills": kills, "postgres-failover": postgres_failover, "vitess-changes": vitess_changes}
