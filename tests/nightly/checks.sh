@@ -144,6 +144,25 @@ nightly_check_slack_go() {
   SLACK_GO_APP=$app counted slack-go python_counts python3 tests/sdk/slack_go.py -v
 }
 
+nightly_check_mariadb() {
+  build_suite
+  have_mysql mariadb || return 0
+  if ! have mariadb mariadb-server-core mariadb-client-core; then
+    skip mariadb 'needs MariaDB (Debian: mariadb-server-core mariadb-client-core)'
+    return 0
+  fi
+  MYSQL_FLAVOR=mariadb counted rust-mariadb nextest_counts "$mysql" run "${nextest[@]}" --filterset "$MYSQL_CONTRACT"
+}
+
+nightly_check_vitess() {
+  build_suite
+  have_vitess vitess && have_postgres vitess && have_postgres_clients vitess || return 0
+  # Vitess loses one of two changes to its VSchema that overlap, and each test adds a table.
+  counted rust-vitess nextest_counts "$vitess" run "${nextest[@]}" --test-threads 1 --filterset "$MYSQL_CONTRACT"
+  rust_tests vitess-kills 'test(/^kill::mysql::/)' --profile nightly
+  on_mysql vitess-guide mysql_procedures.Shards mysql_nodes.ThroughPostgres
+}
+
 nightly_check_postgres() {
   build_suite
   have_postgres postgres && have_postgres_clients postgres || return 0

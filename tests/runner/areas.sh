@@ -198,6 +198,7 @@ run_area() {
     ldap) ldap_tests ;;
     web) web_tests && engine_tests && javascript_linter ;;
     postgres) area_tests postgres && postgres_tests ;;
+    mysql) area_tests mysql && mysql_tests ;;
     cassandra) area_tests cassandra && cassandra_tests ;;
     docs) docs_tests && site_tests ;;
     package) release_script_tests && package_tests ;;

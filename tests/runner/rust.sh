@@ -6,6 +6,7 @@
 declare -A PACKAGES=(
   [store]='actors-store actors-files-contract actors-files actors-retention cells-store-redb cells-files cells-data'
   [postgres]='cells-store-postgres'
+  [mysql]='cells-store-mysql'
   [cassandra]='cells-store-cassandra'
   [slack]='actors-model actors-slack actors-access actors-conversations actors-edge actors-api actors-accounts actors-apps'
   [search]='actors-search cells-search cells-kafka'
@@ -24,16 +25,18 @@ declare -A MODULES=(
   [released]='released'
 )
 
-# These tests belong to the `postgres`, `cassandra` and `cluster` areas, whatever their module.
+# These tests belong to the `postgres`, `mysql`, `cassandra` and `cluster` areas, whatever their module.
 ON_POSTGRES='binary(suite) & test(postgres::)'
+ON_MYSQL='binary(suite) & test(mysql::)'
 ON_CASSANDRA='binary(suite) & test(cassandra::)'
 LOADED_CLUSTERS='binary(suite) & test(/^kill::(nodes|cables|cells)/)'
+ON_DATABASE="$ON_POSTGRES | $ON_MYSQL | $ON_CASSANDRA"
 # These only compute, and depend on no real time.
 COMPUTING='(binary(suite) & test(/^world::scenarios::/) | package(simulations-model))'
 COSTS='binary(costs)'
 CLAMAV='test(/^stored_data::(scans|retention::a_released_backup)/)'
 # The servers tier: tests that need user namespaces, or a program other than Python, Node.js and Chromium.
-SERVERS="binary(suite) & ($ON_POSTGRES | $ON_CASSANDRA | $CLAMAV \
+SERVERS="binary(suite) & ($ON_DATABASE | $CLAMAV \
 | test(as_it_ships) | test(up::bus) | test(search::servers) \
 | test(stored_data::s3) | test(stored_data::images::convert) | test(monitoring::prometheus) \
 | test(production::systemd) | test(disk::full::) | test(kill::cables))"
@@ -69,7 +72,7 @@ area_tests() {
     build_tests --tests "${packages[@]/#/--package=}"
     filter="test(/^(${MODULES[$1]:-})::/)"
   fi
-  filter="kind(lib) | (binary(suite) & $filter) - ($ON_POSTGRES) - ($ON_CASSANDRA) - ($LOADED_CLUSTERS)"
+  filter="kind(lib) | (binary(suite) & $filter) - ($ON_DATABASE) - ($LOADED_CLUSTERS)"
   case $1 in
     session) filter+=" | $COSTS" ;;
     cluster) filter+=" | $LOADED_CLUSTERS" ;;

@@ -36,7 +36,7 @@ build_tiers() {
 process_tests() {
   local filter='none()'
   ! contains basic "${tiers[@]}" || filter="not ($SERVERS | $COMPUTING | $COSTS)"
-  ! contains servers "${tiers[@]}" || filter+=" | ($SERVERS) - ($ON_POSTGRES) - ($ON_CASSANDRA)"
+  ! contains servers "${tiers[@]}" || filter+=" | ($SERVERS) - ($ON_DATABASE)"
 
   in_tier basic find_otlp_receiver find_timeline_browser find_notification_servers find_conformance_runner
   in_tier servers find_cluster_tools find_s3_server find_virus_scanner find_image_converters find_monitoring_tools \
@@ -53,7 +53,7 @@ browser_lane() {
 # These tests mostly wait for their servers.
 server_lane() {
   in_tier basic sdk_tests docs_tests
-  in_tier servers proxy_tests ldap_tests postgres_tests cassandra_tests
+  in_tier servers proxy_tests ldap_tests postgres_tests mysql_tests cassandra_tests
 }
 
 # run_tiers TIER...

@@ -25,6 +25,7 @@ PAGES = {
     "runbook": "docs/operating/runbook.md",
     "production": "docs/operating/production.md",
     "production-cassandra": "docs/operating/production-cassandra.md",
+    "mysql": "docs/operating/mysql.md",
     "data": "docs/operating/data.md",
     "retention": "docs/administering/retention.md",
     "three-zones": "docs/operating/three-zones.md",

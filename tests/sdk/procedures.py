@@ -8,7 +8,8 @@ import tomllib
 import unittest
 
 import machines
-import postgres_procedures  # noqa: F401 - These two imports register the sections that their tests run.
+import mysql_procedures  # noqa: F401 - These three imports register the sections that their tests run.
+import postgres_procedures  # noqa: F401
 import server_procedures  # noqa: F401
 from machines import PAGES, TESTED, commands, runs, wait_for
 from node import binary

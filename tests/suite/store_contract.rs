@@ -1,5 +1,6 @@
 //! The store contract: one set of tests that runs on every engine. The engines are the in-memory store, the same store
-//! behind the wire protocol, redb on a simulated disk, redb on a real file, and a real Cassandra and PostgreSQL.
+//! behind the wire protocol, redb on a simulated disk, redb on a real file, the row layer on shards in
+//! memory, and a real Cassandra, PostgreSQL and MySQL.
 
 mod appends;
 mod bad_appends;
@@ -14,6 +15,7 @@ mod faults;
 mod group_commit;
 mod indexes;
 mod logs;
+mod mysql;
 mod postgres;
 mod power_loss;
 mod replica;
@@ -28,8 +30,11 @@ use actors_store::service::StoreService;
 use bytes::Bytes;
 use cells_machine::{Machine, Threads};
 use cells_store_redb::{RedbStore, StorageConfig};
+use cells_store_rows::RowStore;
+use cells_store_rows::shards::Session;
 use cluster::host::Host;
 use cluster::ownership::claims::Claims;
+use simulations::harness::sim_shards;
 use simulations::world::disk::SimDisk;
 use simulations::world::partitions::open_store;
 use std::sync::atomic::AtomicU32;
@@ -87,6 +92,33 @@ fn on_a_file(test: impl AsyncFnOnce(RedbStore)) {
     });
 }
 
+/// Opens the row layer as two processes, on four shards in memory.
+async fn open_shards(host: &Host) -> [RowStore; 2] {
+    let database = sim_shards::in_memory(host, 4);
+    let start =
+        async || Session::start(host, database.clone(), Duration::from_secs(60), 4).await.expect("shards");
+    [start().await.store(), start().await.store()]
+}
+
+fn on_shards(test: impl AsyncFnOnce(RowStore)) {
+    with_machine(|machine, host| {
+        let [store, _] = machine.block_on(Box::pin(open_shards(&host)));
+        machine.block_on(Box::pin(test(store)));
+    });
+}
+
+#[test]
+fn two_processes_on_shards_agree_with_the_memory_engine() {
+    for seed in 0..6 {
+        with_machine(|machine, host| {
+            let both = machine.block_on(Box::pin(open_shards(&host)));
+            let turn = AtomicUsize::new(0);
+            let next = || both[turn.fetch_add(1, Relaxed) % 2].clone();
+            machine.block_on(Box::pin(differential::agrees_with_memory(seed, next)));
+        });
+    }
+}
+
 fn with_machine(test: impl FnOnce(&Machine, Host)) {
     let threads = Threads { shards: 1, workers: 2, blocking_max: 4 };
     let machine = Machine::start(threads).expect("threads");
@@ -135,6 +167,8 @@ macro_rules! contract {
         mod redb { $($(#[test] fn $test() { super::on_redb(super::$part::$test); })+)+ }
         mod on_cassandra { $($(#[test] fn $test() { super::cassandra::on_engine(super::$part::$test); })+)+ }
         mod on_postgres { $($(#[test] fn $test() { super::postgres::on_engine(super::$part::$test); })+)+ }
+        mod on_mysql { $($(#[test] fn $test() { super::mysql::on_engine(super::$part::$test); })+)+ }
+        mod shards { $($(#[test] fn $test() { super::on_shards(super::$part::$test); })+)+ }
         mod file { $($(#[test] fn $test() { super::on_a_file(super::$part::$test); })+)+ }
     };
 }

@@ -1,9 +1,9 @@
 //! Real PostgreSQL servers on loopback, started by `tests/servers/postgres/postgres.sh`.
 
 use super::eventually;
-use anyhow::{Context, Result, ensure};
-use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Stdio};
+use super::servers::{ServerScript, output};
+use anyhow::Result;
+use std::process::Stdio;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
@@ -12,33 +12,13 @@ const RELEASED_SCHEMA: &str = include_str!("../../golden/released/postgres-schem
 const LOCK_HOLDER: &str = "FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
 
 /// A server. It ends and its data is deleted when it is dropped, or when the test process ends.
-pub struct Postgres {
-    port: String,
-    data: String,
-    /// The script, which runs until its standard input closes.
-    script: Child,
-}
-
-async fn output(program: &str, words: &[&str]) -> Result<String> {
-    let done = tokio::process::Command::new(program).args(words).stdin(Stdio::null()).output().await?;
-    ensure!(done.status.success(), "{words:?} failed: {}", String::from_utf8_lossy(&done.stderr));
-    Ok(String::from_utf8_lossy(&done.stdout).trim().to_owned())
-}
+pub struct Postgres(ServerScript);
 
 impl Postgres {
     /// Starts a server, or a standby of `primary`, and blocks until it is up.
     pub fn start(primary: Option<&Self>) -> Result<Self> {
-        let mut script = Command::new(SCRIPT)
-            .arg("serve")
-            .env("POSTGRES_PRIMARY", primary.map_or("", |primary| &primary.port))
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()?;
-        let mut line = String::new();
-        BufReader::new(script.stdout.take().context("its stdout is piped")?).read_line(&mut line)?;
-        let (port, data) =
-            line.trim().split_once(' ').context("PostgreSQL did not start; install `postgresql`")?;
-        Ok(Self { port: port.to_owned(), data: data.to_owned(), script })
+        let primary = primary.map_or("", |primary| &primary.0.port);
+        ServerScript::serve(SCRIPT, &[("POSTGRES_PRIMARY", primary)]).map(Self)
     }
 
     /// Runs a statement as the superuser, and returns its output.
@@ -59,11 +39,11 @@ impl Postgres {
 
     /// Returns what the server has logged.
     pub fn log(&self) -> Result<String> {
-        Ok(String::from_utf8_lossy(&std::fs::read(format!("{}/server.log", self.data))?).into_owned())
+        Ok(String::from_utf8_lossy(&std::fs::read(format!("{}/server.log", self.0.folder))?).into_owned())
     }
 
     fn superuser_url(&self) -> String {
-        format!("postgres://postgres@127.0.0.1:{}/waggle", self.port)
+        format!("postgres://postgres@127.0.0.1:{}/waggle", self.0.port)
     }
 
     /// Waits until a query returns true in its first row.
@@ -97,19 +77,19 @@ impl Postgres {
     /// Starts again with the files of another server, which must be stopped, as after the restore of a disk.
     pub async fn restore_from(&self, other: &Self) -> Result<()> {
         self.control(&["stop", "-m", "immediate"]).await?;
-        std::fs::remove_dir_all(&self.data)?;
-        output("cp", &["-a", &other.data, &self.data]).await?;
-        self.control(&["start", "-o", &format!("-p {}", self.port)]).await
+        std::fs::remove_dir_all(&self.0.folder)?;
+        output("cp", &["-a", &other.0.folder, &self.0.folder]).await?;
+        self.control(&["start", "-o", &format!("-p {}", self.0.port)]).await
     }
 
     /// Runs `pg_ctl`.
     pub async fn control(&self, words: &[&str]) -> Result<()> {
-        output(SCRIPT, &[&["ctl", &self.data], words].concat()).await.map(drop)
+        output(SCRIPT, &[&["ctl", &self.0.folder], words].concat()).await.map(drop)
     }
 
     /// Sends a signal such as `KILL` or `STOP` to all of the server's processes.
     pub async fn signal(&self, name: &str) -> Result<()> {
-        output(SCRIPT, &["signal", &self.data, name]).await.map(drop)
+        output(SCRIPT, &["signal", &self.0.folder, name]).await.map(drop)
     }
 }
 
@@ -126,16 +106,9 @@ impl Lock<'_> {
     }
 }
 
-impl Drop for Postgres {
-    fn drop(&mut self) {
-        // Waiting closes the script's standard input.
-        let _ = self.script.wait();
-    }
-}
-
 /// Returns the URL that names all of these servers.
 pub fn url_of(servers: &[&Postgres]) -> String {
-    let hosts: Vec<String> = servers.iter().map(|server| format!("127.0.0.1:{}", server.port)).collect();
+    let hosts: Vec<String> = servers.iter().map(|server| format!("127.0.0.1:{}", server.0.port)).collect();
     format!("postgres://waggle:test-password@{}/waggle", hosts.join(","))
 }
 

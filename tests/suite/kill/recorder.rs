@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 
 #[derive(Debug)]
 pub(super) struct Recorder {
-    workspace: WorkspaceId,
+    pub(super) workspace: WorkspaceId,
     began: Instant,
     pub(super) oracle: Oracle,
     /// The lane of each ack, in order of arrival.

@@ -1,0 +1,3 @@
+CREATE DATABASE waggle;
+CREATE USER waggle IDENTIFIED BY 'test-password';
+GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON waggle.* TO waggle;
