@@ -62,9 +62,10 @@ impl BridgeService {
         let mut unreached = Vec::new();
         for gateway in nodes(&gateways) {
             let peer = self.peers.peer(&gateway);
-            match peer.other_cell().is_none() && peer.deliver(deliver.clone()) {
-                true => peer.event_copies().increment(events.len() as u64),
-                false => unreached.push(gateway.to_string()),
+            if peer.other_cell().is_none() && peer.deliver(deliver.clone()) {
+                peer.event_copies().increment(events.len() as u64);
+            } else {
+                unreached.push(gateway.to_string());
             }
         }
         // If the relay's mailbox is full, a beacon reveals what it missed.

@@ -108,10 +108,12 @@ impl Bus {
                  upgrade the store node, then restart this one"
             );
         }
+
         extensions.set_bus(bus.clone());
         rpc.traffic().classify(&[BUS_SERVICE], "channels");
         rpc.register(BUS_SERVICE, Roles::of(&[Role::Gateway, Role::Channels]), bus.clone());
         connection::spawn(bus.clone(), Box::new(server));
+
         let ticking = bus.clone();
         host.spawn_critical("bus tails", async move {
             loop {

@@ -217,6 +217,7 @@ impl Actor for ChannelActor {
             stalled: None,
             lost: None,
         };
+
         state.load();
         Ok(state)
     }
@@ -242,6 +243,7 @@ impl Actor for ChannelActor {
         if passed {
             state.account.touch();
         }
+
         match message {
             ChannelMsg::Execute(command, reply) => state.handle_command(command, reply),
             ChannelMsg::Read(reader) => state.read(reader),
@@ -269,6 +271,7 @@ impl Actor for ChannelActor {
             }
             ChannelMsg::Unload => state.unload_for_memory(),
         }
+
         if may_resize {
             state.account.set_bytes(state.memory_bytes());
         }
@@ -292,11 +295,13 @@ impl ActiveChannel {
             message_edits_max: args.config.message_edits_max,
             rows_max: args.config.channel_rows_max,
         };
+
         let wait = crate::router::back_off(self.loads);
         let again = self.loads > 0;
         self.loads += 1;
         let failed = StoreError::Unavailable("the task that loads the log failed".into());
         let guard = ReplyGuard::new(&self.myself, ChannelMsg::Loaded(Box::new(Err(failed))));
+
         host.clone().spawn("channel load", async move {
             if again {
                 host.sleep(wait).await;
@@ -311,6 +316,7 @@ impl ActiveChannel {
                 }
                 Err(error) => Err(error),
             };
+
             let took = host.monotonic().saturating_sub(begun);
             metrics::histogram!("waggle_channel_load_seconds").record(took.as_secs_f64());
             metrics::histogram!("waggle_channel_load_duration_seconds").record(took);
@@ -327,12 +333,14 @@ impl ActiveChannel {
                 self.hot =
                     Some(HotState { log: channel.log, aggregate: channel.subject, marks: None, sent: None });
                 self.fallback = None;
+
                 self.args.host().fault(FaultPoint::Loaded);
                 self.args.subscribers.announce_tail(&self.args.id, tail);
                 if tail > BUCKETS_KEPT_MIN as u64 * BUCKET_ROWS {
                     self.apply_retention();
                 }
                 self.run_follow_ups();
+
                 let waiting = std::mem::take(&mut self.waiting);
                 waiting.into_iter().for_each(|(command, reply)| self.handle_command(command, reply));
                 let readers = std::mem::take(&mut self.readers);

@@ -248,6 +248,7 @@ impl Consumer {
             round: Default::default(),
             error: Default::default(),
         }));
+
         this.job("consumer").spawn(&host, Rounds(this.clone()));
         check::start(&this);
         this.follow_homes();
@@ -346,12 +347,14 @@ impl Consumer {
         if self.0.is_paused.load(Ordering::Acquire) {
             return Ok(ROUND_INTERVAL);
         }
+
         let has_broker = self.0.broker.get().is_some();
         let (logs_max, interval) =
             if sink.prefers_large_deliveries() { LARGE_ROUND } else { (ROUND_LOGS_MAX, ROUND_INTERVAL) };
         let logs = backlog.begin(logs_max);
         let is_full = logs.len() == logs_max;
         let mut has_more = false;
+
         let mut ignored = sink.ignored(logs.iter().map(|log| log.workspace.clone()).collect()).await?;
         ignored.extend(self.left_out(&logs).await?);
         let is_needed = |log: &LogId| {
@@ -360,6 +363,7 @@ impl Consumer {
         };
         let (logs, skipped): (Vec<_>, Vec<_>) = logs.into_iter().partition(is_needed);
         skipped.iter().for_each(|log| backlog.finish(log, false));
+
         let cursors = sink.cursors(logs.clone()).await?;
         let pages = (ROUND_PAGES / logs.len().max(1)).max(1);
         let asks_owners = &AtomicBool::new(true);
@@ -371,6 +375,7 @@ impl Consumer {
             }
         };
         let mut reads = stream::iter(logs.into_iter().zip(cursors)).map(read).buffered(READS_MAX);
+
         let mut batches = Vec::new();
         let mut bytes = 0;
         let mut events = [0, 0];
@@ -394,12 +399,14 @@ impl Consumer {
             }
         }
         drop(reads);
+
         let ends: Vec<_> =
             batches.iter().map(|batch| (batch.log.clone(), batch.end() < batch.tail)).collect();
         self.deliver(batches).await?;
         self.count_events("store", events[0]);
         self.count_events("memory", events[1]);
         ends.iter().for_each(|(log, is_unfinished)| backlog.finish(log, *is_unfinished));
+
         if has_more || ends.iter().any(|(_, is_unfinished)| *is_unfinished) {
             return Ok(Duration::ZERO);
         }

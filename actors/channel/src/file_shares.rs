@@ -81,7 +81,7 @@ pub async fn add_conversation(
     }
     kept.channels.push(channel);
     let is_added = change(router, &log, update(wanted.id.clone(), What::KeptFile(kept))).await?;
-    Ok(copy.filter(|_| is_added))
+    Ok(if is_added { copy } else { None })
 }
 
 /// Returns whether a file that lists these conversations may list another. Only those that still show it count towards
@@ -147,11 +147,13 @@ pub(crate) async fn post_scheduled(
         }
         content.files.clone_from(&files);
     }
+
     let done = router.execute(conversation.clone(), command).await?;
     // An earlier attempt may have posted a file during its deletion, and failed before step 3.
     if done.retried {
         files.append(&mut left_out);
     }
+
     for file in &files {
         let mut updated = refresh(router, store, conversation, done.us, file).await;
         // Lets a search read the file's text, if it has any. After a pending scan, the file's job does that.

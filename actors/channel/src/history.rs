@@ -221,7 +221,8 @@ impl Router {
     ) -> Result<Option<Vec<MessageRow>>, StoreError> {
         let slot = Self::slot(&query.log);
         let owner = self.table().now().owner(slot).map(|owner| owner.node.id.clone());
-        let Some((rpc, owner)) = self.history().rpc.zip(owner).filter(|_| !self.is_local(slot)) else {
+        let remote = if self.is_local(slot) { None } else { self.history().rpc.zip(owner) };
+        let Some((rpc, owner)) = remote else {
             return self.local_page(store, query).await;
         };
         let answer =
@@ -239,7 +240,11 @@ impl Router {
         let slot = Self::slot(&query.log);
         let cache = self.history();
         let epoch = self.table().now().owner(slot).map(|owner| owner.epoch);
-        let Some(epoch) = epoch.filter(|_| self.is_local(slot)) else { return Ok(None) };
+        let Some(epoch) = epoch else { return Ok(None) };
+        if !self.is_local(slot) {
+            return Ok(None);
+        }
+
         match cache.look_up(self.host(), query, epoch) {
             Ok(rows) => {
                 count_page("cache");

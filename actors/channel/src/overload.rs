@@ -200,7 +200,9 @@ impl Overload {
     pub fn record_shard_delay(&self, workspace: Option<&WorkspaceId>, delay: Duration) {
         if self.is_measuring(delay) {
             self.0.measured.shard_delay_us.fetch_max(delay.as_micros() as u64, Relaxed);
-            if let Some(workspace) = workspace.filter(|_| delay >= self.0.limit / 2) {
+            if let Some(workspace) = workspace
+                && delay >= self.0.limit / 2
+            {
                 self.late().insert(workspace.clone(), self.0.host.monotonic());
             }
         }
@@ -226,13 +228,16 @@ impl Overload {
             let began = host.monotonic();
             host.sleep(INTERVAL).await;
             let now = host.monotonic();
+
             let answered = measured.answered.swap(0, Relaxed);
             let per_s = answered as f64 / now.saturating_sub(began).max(INTERVAL).as_secs_f64();
             let per_s: f64 = average_per_s.map_or(per_s, |average: f64| (3.0 * average + per_s) / 4.0);
             average_per_s = Some(per_s);
+
             let allowed = (per_s * limit.as_secs_f64() / 2.0) as usize;
             measured.backlog_allowed.store(allowed.max(BACKLOG_MIN), Relaxed);
             self.late().retain(|_, at| now.saturating_sub(*at) < LATE_FOR);
+
             let mean_us = measured.delays_us.swap(0, Relaxed) / answered.max(1);
             let delay = Duration::from_micros(mean_us.max(measured.shard_delay_us.swap(0, Relaxed)));
             let level = ladder.advance(delay, *limit, measured.has_refused.swap(false, Relaxed));

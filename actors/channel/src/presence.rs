@@ -99,7 +99,7 @@ impl WatchedUser {
         if known == Presence::Active && !self.is_connected {
             self.active_until = self.active_until.max(self.takeover_grace_until);
         }
-        let earlier = self.watchers.get(sink.name()).filter(|_| known != Presence::Unknown);
+        let earlier = if known == Presence::Unknown { None } else { self.watchers.get(sink.name()) };
         let quiet_until = earlier.map_or(Duration::ZERO, |earlier| earlier.quiet_until);
         self.watchers.insert(sink.name().clone(), WatchingGateway { sink, last_sent: known, quiet_until });
     }

@@ -122,6 +122,7 @@ impl Router {
         let peaks = QueueHighWater::default();
         let parked = Arc::new(Semaphore::new(config.parked_max));
         let trace_buffer = TraceBuffer::new(config.trace_hops_max);
+
         Self(Arc::new(Shared {
             changes: ChangeFeed::new(appender.host.clone()),
             clock: ClockGuard::new(appender.host.clone()),
@@ -232,11 +233,13 @@ impl Router {
         let Route::Local { epoch } = self.0.appender.routes.route(slot) else {
             return Err(Refusal::Unavailable(format!("slot {slot} is not owned by this node")));
         };
+
         let mut handle = self.0.slots[usize::from(slot.number())].lock();
         // Under the lock, so that no message follows the one that makes the slot forget the workspace.
         if self.is_known_elsewhere(&log.workspace) {
             return Err(Refusal::Unavailable(crate::home::ELSEWHERE.into()));
         }
+
         let alive = handle
             .as_ref()
             .is_some_and(|handle| handle.epoch == epoch && handle.actor.get_status() <= ActorStatus::Running);
@@ -248,6 +251,7 @@ impl Router {
             *handle = Some(self.start(slot, epoch)?);
         }
         let Some(handle) = handle.as_ref() else { return Err(Refusal::Unknown) };
+
         let Some(permit) = handle.limiter.try_acquire() else {
             metrics::counter!("waggle_slot_busy_total").increment(1);
             return Err(Refusal::Busy { retry_after_ms: 200 });

@@ -283,6 +283,7 @@ impl OwnedSlot {
         let entry = Self::entry_in(&mut self.channels, &mut self.idle_tails, self.generation, log);
         // Replace a failed actor at once. Otherwise messages would be lost until its exit is noticed.
         entry.hot.take_if(|hot| hot.actor.get_status() > ActorStatus::Running);
+
         if entry.hot.is_none() {
             self.generation += 1;
             entry.generation = self.generation;
@@ -296,6 +297,7 @@ impl OwnedSlot {
                 router: self.args.router.clone(),
                 config: self.args.config.clone(),
             };
+
             let supervisor = self.myself.get_cell();
             match ActorRuntime::<ChannelActor>::spawn_linked_instant(None, ChannelActor, args, supervisor) {
                 Ok((actor, _starting)) => {

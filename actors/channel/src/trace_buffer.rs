@@ -150,7 +150,8 @@ impl TraceBuffer {
                 Some(&TraceSpan { seq, .. }) if span.hop == TraceStage::Pushed && is_in_write(seq) => {
                     found.push(TraceSpan { us, seq, ..*span });
                 }
-                _ => found.extend((span.us == us).then_some(*span)),
+                _ if span.us == us => found.push(*span),
+                _ => {}
             }
         }
         found

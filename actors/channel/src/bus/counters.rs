@@ -51,7 +51,11 @@ impl Bus {
     }
 
     fn count(&self, name: &str, rate: Rate, change: Change) -> Result<(), u32> {
-        let Some(identity) = self.identity.filter(|_| self.outbox.is_connected()) else { return Ok(()) };
+        let Some(identity) = self.identity else { return Ok(()) };
+        if !self.outbox.is_connected() {
+            return Ok(());
+        }
+
         let key = xxh3_128_with_seed(name.as_bytes(), identity.id);
         let mut counters = self.counters.lock();
         let now = self.host.monotonic();
@@ -63,6 +67,7 @@ impl Bus {
             metrics::counter!("waggle_bus_fallbacks_total", "why" => "full").increment(1);
             return Ok(());
         }
+
         let bucket = counters.buckets.entry(key).or_default();
         let token_us = rate.interval().as_micros() as i64;
         bucket.unreported_us += match change {
@@ -72,6 +77,7 @@ impl Bus {
                 -token_us
             }
         };
+
         if bucket.unreported_us.abs() >= REPORT_US_MIN {
             self.outbox.push(Request::Count(key, std::mem::take(&mut bucket.unreported_us)));
         }

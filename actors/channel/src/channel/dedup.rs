@@ -158,6 +158,7 @@ impl DedupWindow {
         let is_later_than = |until_us: Micros| time.is_some_and(|time| time > until_us);
         let client_time = proto::key::time_us(key).filter(is_plausible);
         let hash = key_hash(sender, key);
+
         let mut closed = 0;
         for (number, bucket) in self.buckets.iter().rev() {
             if is_later_than(bucket.keys_until_us) {
@@ -172,6 +173,7 @@ impl DedupWindow {
                     return Err(KeyLookup::Forgotten);
                 }
             }
+
             if bucket.hashes.binary_search(&(hash as u32)).is_ok() {
                 match self.record(bucket, hash) {
                     Some(seen) => return Ok(seen),
@@ -235,7 +237,7 @@ impl DedupWindow {
     /// that bucket may have been forgotten during the read, because its key would then count as new.
     pub(super) fn insert_records(&mut self, bucket: u32, keys: Vec<KeyRecord>, read_to: u64) {
         let is_complete = self.forgotten_to <= read_to || bucket < bucket_of(read_to);
-        if let Some(bucket) = self.buckets.get_mut(&bucket).filter(|_| is_complete) {
+        if is_complete && let Some(bucket) = self.buckets.get_mut(&bucket) {
             bucket.records = Some(keys);
         }
     }

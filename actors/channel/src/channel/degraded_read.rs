@@ -79,6 +79,7 @@ impl ActiveChannel {
             let _ = reply.send(Ok(Err(unknown)));
             return;
         }
+
         let recalled = match (&self.hot, &self.fallback) {
             (Some(HotState { log, aggregate, .. }), _) => {
                 let since = visible_after(&user, aggregate, log.unwritten(), &self.recent);
@@ -90,6 +91,7 @@ impl ActiveChannel {
             }
             (None, None) => Some(None),
         };
+
         let forgotten =
             || Refusal::OutOfReach("the channel's owner does not have these events in memory".into());
         let recalled = recalled.ok_or(Refusal::Named(code::NOT_IN_CHANNEL));

@@ -28,6 +28,7 @@ impl ActiveChannel {
         if self.outbox.is_empty() {
             return self.report_finished();
         }
+
         while let Some(StartedFollowUp { seq, log, mut command, failures }) = self.outbox.next() {
             let router = self.args.router.clone();
             let host = self.args.host().clone();
@@ -38,11 +39,13 @@ impl ActiveChannel {
                 matches!(&*command.verb, Operation::Post { content, .. } if !content.files.is_empty());
             let store = self.args.store().clone();
             let guard = ReplyGuard::new(&self.myself, ChannelMsg::Followed(log.clone(), None));
+
             self.args.host().spawn(FOLLOW_UP, async move {
                 if let Some(tries) = failures.checked_sub(1) {
                     host.sleep(back_off(tries)).await;
                 }
                 host.fault(FaultPoint::BeforeFollowUp);
+
                 let mut is_new = true;
                 if may_repeat {
                     match Box::pin(identify_post(&*store, (&own, seq), &log, &mut command)).await {
@@ -52,14 +55,13 @@ impl ActiveChannel {
                         }
                     }
                 }
-                let mut refusal = match is_new {
-                    true if has_files => {
-                        Box::pin(file_shares::post_scheduled(&router, &*store, &log, command.clone()))
-                            .await
-                            .err()
-                    }
-                    true => router.execute(log.clone(), command.clone()).await.err(),
-                    false => None,
+
+                let mut refusal = if is_new && has_files {
+                    Box::pin(file_shares::post_scheduled(&router, &*store, &log, command.clone())).await.err()
+                } else if is_new {
+                    router.execute(log.clone(), command.clone()).await.err()
+                } else {
+                    None
                 };
                 if let Some(refusal) = &refusal {
                     if refusal.retry_after_ms() > 0 && !cluster::planted!(FollowUpGivesUp) {
@@ -69,6 +71,7 @@ impl ActiveChannel {
                     // The refusal is permanent (the user no longer exists, for example), so the follow-up is complete.
                     tracing::warn!(?log, %refusal, "follow-up refused");
                 }
+
                 if refusal == Some(Refusal::Named(code::CHANNEL_NOT_FOUND)) {
                     // A notice would quote the message, which the deletion of its channel is about to remove.
                     match Box::pin(is_deleted(&*store, &log)).await {
@@ -79,6 +82,7 @@ impl ActiveChannel {
                         }
                     }
                 }
+
                 host.fault(FaultPoint::AfterFollowUp);
                 if let Some(settled) =
                     follow_ups::settle_command(&own, seq, (&log, &command), refusal.as_ref())
@@ -131,10 +135,12 @@ async fn identify_post(
     if let Operation::Post { client_msg_id, .. } = Arc::make_mut(&mut command.verb) {
         *client_msg_id = format!("{}{id}", unread::DEFERRED);
     }
+
     let generation = home::generation(fired.epoch);
     if generation == 0 {
         return Ok(true);
     }
+
     let sender = command.sender.as_ref().map_or("", |user| user.as_str());
     let mut after = last_before(store, log, due_us.saturating_sub(SKEW_US)).await?;
     loop {

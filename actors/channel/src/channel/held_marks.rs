@@ -59,6 +59,7 @@ impl ActiveChannel {
         let Some(hot) = &mut self.hot else { return };
         let Some(staged) = hot.log.newest_pending() else { return };
         let Some(Body::Marked(mark)) = &staged.event.body else { return self.release_marks() };
+
         let run = hot.marks.get_or_insert_default();
         // The node limits the held marks of all logs together. Without a permit, the mark is appended at once.
         let acquire = || self.args.router.overload().try_hold();
@@ -67,6 +68,7 @@ impl ActiveChannel {
         };
         run.held.push(permit);
         staged.reply.expect_delay();
+
         // Only the first mark starts a timer, so that later ones cannot prolong its wait.
         if run.first.is_none() {
             let due = staged.at + HOLD;

@@ -32,10 +32,8 @@ pub(super) struct FoundKeys {
 
 impl WantedKeys {
     pub(super) async fn read(self, store: &dyn Store, log: &LogId) -> Result<FoundKeys, StoreError> {
-        let directory = match self.needs_directory {
-            true => Some(store.directory(log, BUCKETS_MAX).await?),
-            false => None,
-        };
+        let directory =
+            if self.needs_directory { Some(store.directory(log, BUCKETS_MAX).await?) } else { None };
         let reads: Vec<_> = self.buckets.iter().map(|bucket| store.keys(log, *bucket)).collect();
         let buckets = self.buckets.into_iter().zip(try_join_all(reads).await?).collect();
         Ok(FoundKeys { buckets, directory, read_to: self.durable })
@@ -59,7 +57,9 @@ impl ActiveChannel {
 
     /// Forgets the full records of older durable keys, unless a read is in flight, whose result would lack them.
     pub(super) fn forget_old_keys(&mut self) {
-        if let Some(hot) = self.hot.as_mut().filter(|_| !self.lookups.is_reading()) {
+        if !self.lookups.is_reading()
+            && let Some(hot) = &mut self.hot
+        {
             let durable = hot.log.durable();
             hot.log.window.forget_old_records(durable);
         }

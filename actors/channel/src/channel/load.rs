@@ -97,6 +97,7 @@ pub(super) async fn load_with(
         let begun = head.as_ref().map(|(_, head)| head);
         let tail = begun.map_or(0, |head| head.tail);
         entry.inspect(|(views, entry)| views.end_load(&id, *entry, begun, Some(&about)));
+
         let is_partial = extent != Extent::Whole && may_stay_partial(&about);
         let is_single_read =
             !is_partial && read_remaining_rows(&*store, &id, &mut about).await? && ends_at(&unfollowed, tail);
@@ -105,6 +106,7 @@ pub(super) async fn load_with(
             (Some((bucket, head)), Extent::Start { now }) => DedupWindow::resume(*bucket, head, now),
             (Some((bucket, _)), Extent::Whole) => DedupWindow::load(*bucket, older_keys, keys, directory),
         };
+
         let mut aggregate = build_aggregate(&id, begun, about, limits);
         if is_partial {
             aggregate.set_partial();
@@ -113,7 +115,9 @@ pub(super) async fn load_with(
         let last_generation = begun.map_or(0, |head| home::generation(head.epoch));
         let epoch = epoch.max(home::epoch(last_generation, home::slot_epoch(epoch)));
         let log = LogWriter::new(id.clone(), slot, epoch, begun, window);
+
         let follow = follow_ups(&*store, &id, &mut aggregate, unfollowed, tail).await?;
+        // Rows from several reads fit together only if no append came between the reads.
         if is_single_read || store.head(&id).await? == head {
             return Ok(LoadedChannel { log, subject: aggregate, follow });
         }
@@ -233,6 +237,7 @@ async fn follow_ups(
             let found = Box::pin(lookups::read(store, id, &wanted)).await?;
             aggregate.add_rows(wanted, found);
         }
+
         for event in &page.events {
             if let Some(Body::Settled(settled)) = &event.body {
                 follow.retain(|(seq, ..)| *seq != settled.seq);
@@ -241,6 +246,7 @@ async fn follow_ups(
             let follow_ups = follow_ups::derive(id, event, |user| aggregate.is_visible_to(user));
             follow.extend(follow_ups.into_iter().map(|(to, up)| (event.seq, to, up)));
         }
+
         match page.events.last() {
             Some(last) if last.seq < tail => page = store.log(id, last.seq, READ_ROWS_MAX).await?,
             _ => return Ok(follow),

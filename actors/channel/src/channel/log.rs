@@ -155,6 +155,7 @@ impl LogWriter {
         self.last_us = ts::next(if draft.at_us == 0 { now } else { draft.at_us }, self.last_us);
         self.countable += u64::from(draft.countable);
         self.broadcast += u64::from(draft.broadcast);
+
         if bucket_of(self.tail) != bucket_of(self.tail - 1) {
             self.window.roll(self.last_us);
         }
@@ -162,6 +163,7 @@ impl LogWriter {
             let sender = command.sender_str();
             self.window.insert(sender, &command.key, self.tail, self.last_us, fingerprint);
         }
+
         Event {
             seq: self.tail,
             us: self.last_us,
@@ -199,6 +201,7 @@ impl LogWriter {
         if !self.in_flight.is_empty() || self.staged.is_empty() {
             return None;
         }
+
         let bucket = bucket_of(self.durable + 1);
         let mut bytes = 0;
         let mut payload = 0;
@@ -216,6 +219,7 @@ impl LogWriter {
             bytes += size;
             self.in_flight.extend(self.staged.pop_front());
         }
+
         let mut views = std::mem::take(&mut self.in_flight[0].views);
         self.in_flight.iter_mut().for_each(|staged| views.append(&mut staged.views));
         self.stored_followed = self.followed_after_batch();

@@ -55,6 +55,7 @@ impl ActiveChannel {
         if self.lookups.result.is_some() || self.lookups.waiting.is_empty() {
             return;
         }
+
         let mut wanted = WantedRows::default();
         for (command, _) in &self.lookups.waiting {
             if wanted.users.len() + wanted.conversations.len() < READS_MAX {
@@ -62,11 +63,13 @@ impl ActiveChannel {
             }
         }
         let keys: WantedKeys = self.wanted_keys();
+
         let store = self.args.store().clone();
         let id = self.args.id.clone();
         let myself = self.myself.clone();
         let (sender, receiver) = oneshot::channel();
         self.lookups.result = Some(receiver);
+
         self.args.host().spawn("channel lookup", async move {
             let reads = try_join(read(&*store, &id, &wanted), keys.read(&*store, &id));
             let found = AssertUnwindSafe(reads).catch_unwind().await;
@@ -113,10 +116,12 @@ pub(super) async fn read(
     if wanted.is_empty() {
         return Ok(found);
     }
+
     if id.channel.conversation().is_some() {
-        let members = match wanted.all {
-            true => all_pages(|after| store.members(id, after, READ_ROWS_MAX)).await?,
-            false => existing(&wanted.users, |user| store.member(id, user)).await?,
+        let members = if wanted.all {
+            all_pages(|after| store.members(id, after, READ_ROWS_MAX)).await?
+        } else {
+            existing(&wanted.users, |user| store.member(id, user)).await?
         };
         found.members = members.into_iter().map(|(user, _)| user).collect();
     } else if wanted.all {

@@ -86,6 +86,7 @@ impl FollowUpOutbox {
     pub(crate) fn finish(&mut self, log: &LogId, seq: Option<u64>) {
         self.in_flight.remove(log);
         let Some(queue) = self.queues.get_mut(log) else { return };
+
         match seq {
             None => queue.failures += 1,
             Some(seq) => {
@@ -103,6 +104,7 @@ impl FollowUpOutbox {
                 }
             }
         }
+
         if queue.waiting.is_empty() {
             self.queues.remove(log);
         } else {

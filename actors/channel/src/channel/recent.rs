@@ -144,12 +144,14 @@ impl RecentEvents {
             let row = message.as_deref().filter(|row| row.body_seqs.contains(&seq));
             self.change(seq, |event| erasure::apply(event, row.and_then(|row| row.content.as_ref())));
         }
+
         if let Some(id) = erasure::deleted_file(&newest.event) {
             let described =
                 self.newest_changes_first().filter(|event| erasure::described_file(event) == Some(id));
             let seqs: Vec<u64> = described.map(|event| event.seq).collect();
             seqs.into_iter().for_each(|seq| self.redact(seq));
         }
+
         if thread_items::affected_thread(&newest.event).is_some()
             && newest.log.channel.conversation().is_some()
         {
@@ -159,6 +161,7 @@ impl RecentEvents {
             let seqs: Vec<u64> = removed.map(|event| event.seq).collect();
             seqs.into_iter().for_each(|seq| self.redact(seq));
         }
+
         let Some(previous) = previous else { return };
         let Some((_, first)) = self.first else { return };
         for (index, seq) in (0..self.events.len()).zip(first..) {

@@ -83,12 +83,15 @@ impl ActiveChannel {
             return reader.answer(Err(lost.clone()));
         }
         let Some(hot) = &self.hot else {
-            let past = self.fallback.as_ref().filter(|_| reader.after != NO_EVENTS);
-            return match past.and_then(|past| past.replay(reader.after, reader.limit)) {
-                Some(replay) => reader.answer(Ok(replay)),
-                None => self.readers.push(reader),
-            };
+            if reader.after != NO_EVENTS
+                && let Some(past) = &self.fallback
+                && let Some(replay) = past.replay(reader.after, reader.limit)
+            {
+                return reader.answer(Ok(replay));
+            }
+            return self.readers.push(reader);
         };
+
         let tail = hot.log.durable();
         let after = reader.after;
         let nothing = |tail| Replay { first: 1, tail, ..Replay::default() };
@@ -101,11 +104,13 @@ impl ActiveChannel {
             return self
                 .spawn_replay_read(reader, async move { load::tail(&*store, &id).await.map(nothing) });
         }
+
         if let Some(events) = self.recent.after(after, reader.limit)
             && !cluster::planted!(RecentNotAsked)
         {
             return reader.answer(Ok(Replay { events, ..nothing(tail) }));
         }
+
         metrics::counter!("waggle_replay_store_reads_total").increment(1);
         self.args.host().fault(FaultPoint::ReplayRead);
         let late = cluster::planted!(StoreReplaySkipsFirst) && after + 1 < tail;
@@ -146,9 +151,10 @@ impl ActiveChannel {
     /// memory.
     pub(super) fn resume_held_replays(&mut self) {
         for (reader, replay) in std::mem::take(&mut self.ahead) {
-            match replay.events.is_empty() {
-                true => self.read(reader),
-                false => self.on_replay_read(reader, Ok(replay)),
+            if replay.events.is_empty() {
+                self.read(reader);
+            } else {
+                self.on_replay_read(reader, Ok(replay));
             }
         }
     }

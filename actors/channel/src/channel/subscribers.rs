@@ -134,9 +134,10 @@ impl GatewaySink {
             SinkTarget::Local(relay) => relay.try_send(RelayMessage::Deliver(batch.events.clone())).is_ok(),
             SinkTarget::Remote(peer) => peer.deliver(batch.bytes()),
         };
-        match fits {
-            true => self.gateway.copies.increment(batch.events.len() as u64),
-            false => metrics::counter!("waggle_relay_overflow_total").increment(1),
+        if fits {
+            self.gateway.copies.increment(batch.events.len() as u64);
+        } else {
+            metrics::counter!("waggle_relay_overflow_total").increment(1);
         }
     }
     /// Sends the relay the tails that have advanced since the last beacon.

@@ -189,11 +189,13 @@ impl ActiveChannel {
         if let Some(staged) = hot.log.newest_pending() {
             return staged.idle.push((command, reply, answer));
         }
+
         let ownership = self.args.appender.ownership().clone();
         let slot = self.args.slot;
         if hot.log.has_written() && ownership.is_fresh(slot) {
             return reply.answer(answer);
         }
+
         let id = self.args.id.clone();
         let store = self.args.store().clone();
         let unconfirmed = Box::new(UnconfirmedReply { command, reply, answer, tail: hot.log.durable() });
@@ -232,10 +234,12 @@ impl ActiveChannel {
         if injected_bugs::is_not_logged(&draft.body) {
             return injected_bugs::forward_like_typing(&self.args, &command, reply, hot.log.durable(), now);
         }
+
         let at = self.args.host().monotonic();
         // Memory changes before the store does, so that the next command is decided on top of this one and can share
         // its append. If the append is refused, the channel discards its memory and reloads (invariant I7).
         hot.append(command, reply, draft, fingerprint, (now, at));
+
         let Some(staged) = hot.log.newest_pending() else { return };
         // Set the timer before the event is durable: an extra firing is harmless, but a missed one is not.
         for view in &staged.views {
@@ -275,6 +279,7 @@ impl ActiveChannel {
         if row.as_ref().is_ok_and(|row| row.tail > hot.log.durable()) {
             return self.row_ahead(need, row, queue);
         }
+
         match row.map(|row| row.loaded) {
             Ok(loaded) => hot.aggregate.insert_row(loaded),
             Err(error) => {
@@ -284,6 +289,7 @@ impl ActiveChannel {
                 return;
             }
         }
+
         while let Some((command, reply)) = queue.pop_front() {
             if let Err(waits) = self.run(command, reply) {
                 let (need, command, reply) = *waits;
@@ -482,6 +488,7 @@ impl HotState {
             _ => &[],
         });
         let redacts = redacts.map(|(_, seq)| *seq).collect();
+
         self.log.stage(StagedEvent {
             command,
             reply,

@@ -147,14 +147,16 @@ impl Backlog {
     /// Adds a log that its owner has appended to, with the new event if that is a post.
     pub(super) fn add_appended(&self, log: &LogId, last_us: Micros, post: Option<&Arc<Event>>) {
         let state = &mut *self.lock();
-        let post = post.filter(|_| state.posts_bytes < self.host.memory().scaled(POSTS_BYTES_MAX));
+        let has_room = state.posts_bytes < self.host.memory().scaled(POSTS_BYTES_MAX);
         let Some(entry) = self.enter(state, log, last_us, LOGS_MAX) else { return };
-        match post.filter(|post| entry.posts.last().is_none_or(|last| last.seq + 1 == post.seq)) {
-            Some(post) => {
-                entry.posts.push(post.clone());
-                state.posts_bytes += size(std::slice::from_ref(post));
-            }
-            None => drop(state.take_posts(log)),
+        if has_room
+            && let Some(post) = post
+            && entry.posts.last().is_none_or(|last| last.seq + 1 == post.seq)
+        {
+            entry.posts.push(post.clone());
+            state.posts_bytes += size(std::slice::from_ref(post));
+        } else {
+            state.take_posts(log);
         }
     }
 
@@ -268,8 +270,11 @@ impl Backlog {
 
     /// Removes a log that was read, unless it has more events or has changed since [`Self::begin`].
     pub(super) fn finish(&self, log: &LogId, is_unfinished: bool) {
+        if is_unfinished {
+            return;
+        }
         let state = &mut *self.lock();
-        let Some(entry) = state.logs.get_mut(log).filter(|_| !is_unfinished) else { return };
+        let Some(entry) = state.logs.get_mut(log) else { return };
         if entry.required == Need::Reading {
             state.required -= 1;
             self.required_read.notify_one();

@@ -145,6 +145,7 @@ impl Consumer {
         if shared.is_paused.load(Ordering::Acquire) {
             return Ok(false);
         }
+
         let mut by_log: BTreeMap<&LogId, Vec<Option<&Event>>> = BTreeMap::new();
         for Record { log, event } in records {
             let standing = shared.router.home_standing(&log.workspace).await?;
@@ -154,6 +155,7 @@ impl Consumer {
                 by_log.entry(log).or_default().push(event.as_ref().filter(is_current));
             }
         }
+
         let cursors = shared.sink.cursors(by_log.keys().map(|log| (*log).clone()).collect()).await?;
         let mut batches = Vec::new();
         for ((log, published), after) in by_log.into_iter().zip(cursors) {
@@ -165,6 +167,7 @@ impl Consumer {
                 batches.push(Batch { log: log.clone(), after, events, has_gap: false, tail });
             }
         }
+
         let events: usize = batches.iter().map(|batch| batch.events.len()).sum();
         self.deliver(batches).await?;
         self.count_events("broker", events);

@@ -97,6 +97,7 @@ impl Checks {
                 check.slots.retain(|slot, _| !check.to_sweep.contains(slot));
                 check.to_sweep.clear();
             }
+
             if check.to_sweep.is_empty() {
                 // Cursors that cannot be stored must not delay the next check.
                 let finished = check.finish(consumer).await;
@@ -111,6 +112,7 @@ impl Checks {
                 self.sweep = self.current.take();
             }
         }
+
         let Some(sweep) = &mut self.sweep else { return Ok(()) };
         sweep.sweep_page(consumer).await?;
         if sweep.to_sweep.is_empty() {
@@ -140,11 +142,13 @@ impl Checks {
                 slots.extend(Slot::all());
             }
         }
+
         let requested = backlog.begin_check();
         let is_requested = requested.is_some();
         if !is_requested && slots.is_empty() {
             return None;
         }
+
         backlog.retry_damaged();
         slots.extend(requested.into_iter().flatten());
         Some(Check {
@@ -218,10 +222,12 @@ impl Check {
             self.unplanned = None;
             return Ok(());
         }
+
         let candidates = UnusedSlots::candidates(&shared.router);
         if let Some(newest) = shared.store.newest_changes(&followed).await? {
             unused.record(candidates, |slot| followed.contains(slot) && !newest.contains_key(slot));
             let cursors = shared.sink.slot_cursors(newest.keys().copied().collect()).await?;
+
             let mut slots = BTreeMap::new();
             let mut marks = Vec::new();
             for ((slot, minute), mut stored) in newest.into_iter().zip(cursors) {
@@ -239,17 +245,21 @@ impl Check {
                     slots.insert(slot, Progress { stored, again, next, is_changed: resumed.is_none() });
                 }
             }
+
             if !marks.is_empty() {
                 shared.sink.move_slot_cursors(marks).await?;
             }
             for (slot, progress) in &slots {
                 self.from.insert(*slot, progress.again.unwrap_or(progress.next).first_minute());
-                self.to_sweep.extend(progress.again.is_none().then_some(*slot));
+                if progress.again.is_none() {
+                    self.to_sweep.insert(*slot);
+                }
             }
             self.slots = slots;
         } else if self.is_requested {
             self.to_sweep = followed;
         }
+
         self.unplanned = None;
         Ok(())
     }
@@ -265,6 +275,7 @@ impl Check {
             }
             page => page?,
         };
+
         let matters = |log: &LogId| is_consumed(log) || matches!(log.channel, ChannelId::Workspace(_));
         let logs: BTreeSet<LogId> = page.rows.iter().map(|(_, log)| log.clone()).filter(matters).collect();
         let mut logs = Vec::from_iter(logs);
@@ -272,10 +283,12 @@ impl Check {
         let left_out = consumer.left_out(&logs).await?;
         logs.retain(|log| !left_out.contains(&log.workspace));
         let heads = sweep::heads(consumer, logs).await?;
-        self.after = page.rows.last().filter(|_| page.more).cloned();
+
+        self.after = if page.more { page.rows.last().cloned() } else { None };
         if self.after.is_none() {
             self.from.clear();
         }
+
         for ((slot, minute), log) in page.rows {
             let (Some(progress), Some(head)) = (self.slots.get_mut(&slot), heads.get(&log)) else { continue };
             let tail = head.as_ref().map_or(0, |head| head.tail);
@@ -296,7 +309,10 @@ impl Check {
             unfinished.filter(|slot| self.listed.get(slot).is_some_and(|logs| logs.len() < READ_ROWS_MAX));
         let mut changed = BTreeMap::new();
         for (slot, logs) in &self.listed {
-            let Some(progress) = self.slots.get_mut(slot).filter(|_| Some(*slot) != held) else { continue };
+            if Some(*slot) == held {
+                continue;
+            }
+            let Some(progress) = self.slots.get_mut(slot) else { continue };
             progress.is_changed |=
                 Some(*slot) == unfinished || progress.again.map(SlotCursor::encode) != Some(progress.stored);
             if progress.is_changed {

@@ -32,6 +32,7 @@ pub(super) async fn read(
     if router.is_known_elsewhere(&log.workspace) {
         return None;
     }
+
     let (events, tail): (Vec<Event>, u64) = if router.is_local(Router::slot(log)) {
         let tail = posts.last()?.seq;
         (posts.into_iter().filter(|post| post.seq > after).map(Arc::unwrap_or_clone).collect(), tail)
@@ -51,6 +52,7 @@ pub(super) async fn read(
     } else {
         return None;
     };
+
     let is_whole = after + events.len() as u64 == tail && events.iter().all(is_post);
     let is_new = events.last().is_none_or(|last| last.us.abs_diff(router.host().now_us()) <= AGE_MAX_US);
     (is_whole && is_new).then(|| Batch { log: log.clone(), after, events, has_gap: false, tail })

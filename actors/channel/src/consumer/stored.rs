@@ -97,9 +97,10 @@ impl StoredCursors {
 
     /// Returns the log and the id of the item with a conversation's cursor.
     fn place(&self, log: &LogId, is_shared: bool) -> (LogId, String) {
-        match is_shared {
-            true => (shared_log(&log.workspace), format!("{}:{}", self.user, log.channel)),
-            false => (LogId::of_user(&log.workspace, &self.user), log.channel.to_string()),
+        if is_shared {
+            (shared_log(&log.workspace), format!("{}:{}", self.user, log.channel))
+        } else {
+            (LogId::of_user(&log.workspace, &self.user), log.channel.to_string())
         }
     }
 

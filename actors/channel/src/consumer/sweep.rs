@@ -26,6 +26,7 @@ pub(super) async fn next_page(
 ) -> Result<(usize, bool), ConsumerError> {
     // A sink that missed a deletion learns of it from the deleted conversation's log.
     let page = with_deleted(&*consumer.0.store).workspace_page(after.clone(), READ_ROWS_MAX).await?;
+
     let blocks: BTreeSet<u16> = slots.iter().map(|slot| slot.block()).collect();
     let mut own = Vec::new();
     let mut concerned = Vec::new();
@@ -39,6 +40,7 @@ pub(super) async fn next_page(
             concerned.push(workspace.clone());
         }
     }
+
     complete_restarts(consumer, own).await?;
     for workspaces in concerned.chunks(READS_MAX) {
         let mut sweeps = Vec::new();
@@ -48,6 +50,7 @@ pub(super) async fn next_page(
         items += try_join_all(sweeps).await?.into_iter().sum::<usize>();
         *after = workspaces.last().cloned();
     }
+
     *after = page.rows.last().map(|(workspace, _)| workspace.clone());
     Ok((items, page.more && after.is_some()))
 }

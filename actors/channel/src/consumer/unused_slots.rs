@@ -37,6 +37,6 @@ impl UnusedSlots {
     pub(super) fn start(&self, router: &Router, slot: Slot, newest_minute: u64) -> Option<SlotCursor> {
         let (epoch, minute) = *self.0.get(&slot)?;
         let is_whole = own_epoch(router, slot) == Some(epoch) && !router.changes().has_backdated(slot);
-        SlotCursor::resume(SlotCursor::at(minute).encode(), newest_minute).filter(|_| is_whole)
+        if is_whole { SlotCursor::resume(SlotCursor::at(minute).encode(), newest_minute) } else { None }
     }
 }

@@ -171,6 +171,7 @@ impl WorkspaceLimiter {
             *swept_at = now;
             lanes.retain(|_, lane| std::mem::take(&mut lane.is_used) || lane.is_releasing);
         }
+
         let workspace = &submission.log.workspace;
         let new_lane = || Lane::new(Buckets::new(self.defaults, self.burst));
         let lane = lanes.entry(workspace.clone()).or_insert_with(new_lane);
@@ -179,6 +180,7 @@ impl WorkspaceLimiter {
         if lane.buckets.is_within_limits(now) {
             waiting.record(workspace, now);
         }
+
         if let Err(refusal) = overload.check_backlog(&lane.backlog) {
             return (Verdict::Refused(submission.reply, refusal), must_refresh);
         }
@@ -188,11 +190,14 @@ impl WorkspaceLimiter {
             let retry_after_ms = wait.min(RETRY_MAX).as_millis() as u32 + 1;
             return (Verdict::Refused(submission.reply, Refusal::Busy { retry_after_ms }), must_refresh);
         }
+
         let cost = lane.cost(&submission);
         lane.buckets.charge(now, cost);
+        // A command that need not wait must still not overtake the delayed ones.
         if wait.is_zero() && !lane.is_releasing {
             return (Verdict::Run(submission, lane.backlog.clone()), must_refresh);
         }
+
         metrics::counter!("waggle_workspace_delayed_total").increment(1);
         lane.delayed.push_back((now + wait, submission));
         self.peak.record(lane.delayed.len());

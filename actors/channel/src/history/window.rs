@@ -77,13 +77,17 @@ impl Window {
 
     /// Adds the store's page of a range that has no upper bound.
     pub(super) fn fill(&mut self, range: MessageRange, rows: &[MessageRow]) {
-        let from_us = match rows.last().filter(|_| rows.len() >= range.limit || message_pages::is_full(rows))
+        let mut from_us = range.from_us;
+        if let Some(oldest) = rows.last()
+            && (rows.len() >= range.limit || message_pages::is_full(rows))
         {
-            None => range.from_us,
-            Some(oldest) if range.newest_first => oldest.us,
-            // The page may end before the newest message.
-            Some(_) => return,
-        };
+            if !range.newest_first {
+                // The page may end before the newest message.
+                return;
+            }
+            from_us = oldest.us;
+        }
+
         for row in rows {
             if !self.rows.contains_key(&row.us) {
                 self.put(row.us, row.encode_to_vec().into());

@@ -71,12 +71,14 @@ impl Router {
         if is_unread_update && self.overload().sheds(Shed::Unread) {
             return reply.answer(Err(OVERLOADED));
         }
+
         let submission = Submission { log: log.clone(), command, reply };
         let now = self.host().monotonic();
         let (verdict, must_refresh) = self.fairness().limiter.admit(submission, now, self.overload());
         if must_refresh {
             self.host().spawn("workspace limits", self.clone().read_overrides(log.workspace.clone()));
         }
+
         match verdict {
             Verdict::Run(Submission { command, reply, .. }, backlog) => {
                 self.send_command(log, command, self.overload().track(backlog, reply, now));

@@ -177,6 +177,7 @@ impl Router {
                     }
                 }
             }
+
             if let Some(why) = self.obstacle(&log.workspace).await {
                 return reply.answer(Err(command.refused(Refusal::Unavailable(why.into()))));
             }
@@ -184,6 +185,7 @@ impl Router {
                 next = self.attempt(peers, &log, &command);
                 continue;
             }
+
             // However long the attempts take, never refuse a command before the slot's row has been read.
             if deadline.is_expired(self.host().monotonic()) && tries >= REDIRECTS_MAX {
                 break;
@@ -197,6 +199,7 @@ impl Router {
             }
             next = self.attempt(peers, &log, &command);
         }
+
         let no_owner =
             Refusal::Unavailable("the channel currently has no owner that can reach the store".into());
         reply.answer(Err(command.refused(no_owner)));
@@ -406,6 +409,7 @@ impl Router {
                 },
                 Route::Unowned => {}
             }
+
             if let Some(why) = self.obstacle(&log.workspace).await {
                 return Err(StoreError::Unavailable(why.into()));
             }

@@ -90,9 +90,12 @@ impl OwnedSlot {
     pub(super) fn remove_subscriptions(&mut self, gateway: &str, log: Option<&LogId>) {
         let spans_regions = self.args.appender.ownership().spans_regions();
         let now = self.args.host().monotonic();
-        let mut remove = |log: &LogId, entry: &ChannelEntry| match spans_regions {
-            true => self.departures.unsubscribe(log, &entry.subscribers, gateway, now),
-            false => entry.subscribers.remove(gateway),
+        let mut remove = |log: &LogId, entry: &ChannelEntry| {
+            if spans_regions {
+                self.departures.unsubscribe(log, &entry.subscribers, gateway, now);
+            } else {
+                entry.subscribers.remove(gateway);
+            }
         };
         match log {
             Some(log) => self.channels.get(log).into_iter().for_each(|entry| remove(log, entry)),

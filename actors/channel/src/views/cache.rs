@@ -185,7 +185,10 @@ impl ViewCache {
     /// Returns the id of the log's entry with the result, or `None` if the log's head must be read first.
     fn look_up(&self, log: &LogId, epoch: u64, tail: u64, query: &Query) -> Option<(u64, Lookup)> {
         self.entries.lock().change(log, |entry| {
-            let head = entry.head.as_ref().filter(|_| entry.epoch == epoch)?;
+            if entry.epoch != epoch {
+                return None;
+            }
+            let head = entry.head.as_ref()?;
             // Until this owner has written, an append of an earlier one may still commit.
             let is_fenced = head.epoch == epoch || self.appender.claims.is_exclusive();
             if !is_fenced && !is_shared(log) {
@@ -230,6 +233,7 @@ impl ViewCache {
             return Ok(None);
         }
         let Some(epoch) = self.fresh_epoch(router, log).await else { return Ok(None) };
+
         let store = &*self.appender.store;
         let mut found = self.look_up(log, epoch, tail, query);
         if found.is_none() {
@@ -240,6 +244,7 @@ impl ViewCache {
             }
             found = self.look_up(log, epoch, tail, query);
         }
+
         match found {
             None | Some((_, Lookup::Declined)) => Ok(None),
             Some((_, Lookup::Found(rows))) => {

@@ -148,7 +148,7 @@ impl Entry {
         let at = self.tables.iter().position(|table| table.view == view).unwrap_or(self.tables.len());
         if at == self.tables.len() {
             // Each later message comes with its append.
-            let head = self.head.as_ref().filter(|_| view == View::Positions);
+            let head = if view == View::Positions { self.head.as_ref() } else { None };
             let whole_after = head.map(|head| Key::at(head.last_us));
             self.tables.push(Table { view, whole_after, ..Table::default() });
         }

@@ -196,6 +196,7 @@ async fn load_row(store: &dyn Store, log: &LogId, query: &Query) -> Result<Optio
     let us = query.key.us;
     let id = query.key.id.as_str();
     let user = || UserId::parse(id).map_err(|_| unsupported(log, query));
+
     Ok(match (query.view(), &log.channel) {
         (View::Conversation, ChannelId::Conversation(channel)) => {
             store.conversation(workspace, channel).await?.as_ref().map(encoded)

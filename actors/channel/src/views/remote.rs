@@ -58,7 +58,12 @@ struct Answer {
 /// Returns a log's owner, if that is another node.
 pub(super) fn other_owner(router: &Router, log: &LogId) -> Option<NodeId> {
     let slot = Router::slot(log);
-    router.table().now().owner(slot).filter(|_| !router.is_local(slot)).map(|owner| owner.node.id.clone())
+    if let Some(owner) = router.table().now().owner(slot)
+        && !router.is_local(slot)
+    {
+        return Some(owner.node.id.clone());
+    }
+    None
 }
 
 /// Sends reads to the owner of the first one's log. A result is `None` if the owner declines it, is unreachable or

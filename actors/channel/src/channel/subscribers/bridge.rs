@@ -94,11 +94,14 @@ impl GatewaySink {
 pub(super) fn fan_out(sinks: &[GatewaySink], log: &LogId, batch: &EncodedBatch<'_>, tail: u64) {
     let mut cells = BTreeMap::<&CellId, Vec<Listener<'_>>>::new();
     for sink in sinks {
-        match sink.listener().filter(|_| !sink.is_closed() && !cluster::planted!(BridgeUnused)) {
-            Some(listener) if listener.state.direct_beacons.load(Relaxed) == 0 => {
-                cells.entry(&listener.state.cell).or_default().push(listener);
-            }
-            _ => sink.deliver(log, batch, tail),
+        if let Some(listener) = sink.listener()
+            && !sink.is_closed()
+            && !cluster::planted!(BridgeUnused)
+            && listener.state.direct_beacons.load(Relaxed) == 0
+        {
+            cells.entry(&listener.state.cell).or_default().push(listener);
+        } else {
+            sink.deliver(log, batch, tail);
         }
     }
     for listeners in cells.into_values() {
@@ -125,7 +128,10 @@ fn send_to_cell(mut listeners: Vec<Listener<'_>>, log: &LogId, batch: &EncodedBa
         Some(bridge) => bridge.sink.gateway.copies.increment(batch.events.len() as u64),
         None => metrics::counter!("waggle_relay_overflow_total").increment(listeners.len() as u64),
     }
-    for listener in listeners.iter().filter(|_| !cluster::planted!(BridgedTailNotAnnounced)) {
+    for listener in &listeners {
+        if cluster::planted!(BridgedTailNotAnnounced) {
+            continue;
+        }
         let mut held = listener.state.held_tails();
         held.entry(log.clone()).and_modify(|known| *known = tail.max(*known)).or_insert(tail);
     }

@@ -167,6 +167,7 @@ pub(super) fn publish(
     if !is_wide || !matches!(log.channel, ChannelId::Conversation(_)) || !bus.outbox.is_connected() {
         return None;
     }
+
     let bytes = batch.bytes();
     let now = bus.host.monotonic();
     let mut topics = bus.topics.by_log.lock();
@@ -174,12 +175,14 @@ pub(super) fn publish(
         metrics::counter!("waggle_bus_fallbacks_total", "why" => "full").increment(1);
         return None;
     }
+
     let topic = topics.entry(log.clone()).or_insert_with(|| Topic::new(bus.host.entropy(), now));
     if !bus.outbox.push(Request::Publish(topic.number, topic.seal.seal(&bytes))) {
         return None;
     }
     topic.published = tail.max(topic.published);
     topic.used_at = now;
+
     let direct: Vec<_> = sinks.iter().filter(|sink| !topic.reaches(bus, log, sink, now)).cloned().collect();
     bus.topics.published.increment(batch.events.len() as u64);
     bus.topics.copies.increment(((sinks.len() - direct.len()) * batch.events.len()) as u64);
