@@ -198,10 +198,12 @@ impl Actor {
             self.is_active,
             if action == BeAdded { code::USER_DISABLED } else { code::ACCOUNT_INACTIVE },
         )?;
+
         let is_full = self.role >= Role::Member;
         let is_admin = self.role >= Role::Admin;
         let is_permitted = || settings.audience(action).is_some_and(|audience| audience.includes(self.role));
         let permitted = || require(is_permitted(), code::RESTRICTED_ACTION);
+
         match action {
             Explore if cluster::planted!(GuestExplores) => Ok(()),
             SeeEmail if cluster::planted!(GuestSeesEmail) => Ok(()),
@@ -236,6 +238,7 @@ impl Actor {
         self.may(InWorkspace::Act)?;
         let is_open = place.kind == ConversationKind::Public && self.may(InWorkspace::Explore).is_ok();
         require(place.is_member || is_open || action == Write(Reach::Anywhere), code::CHANNEL_NOT_FOUND)?;
+
         let is_direct = matches!(place.kind, ConversationKind::Im | ConversationKind::Mpim);
         let manage = |general: &'static str| {
             self.may(InWorkspace::ManageChannels)?;
@@ -244,6 +247,7 @@ impl Actor {
         };
         let member = || require(place.is_member, code::NOT_IN_CHANNEL);
         let writable = || require(!place.is_archived, code::IS_ARCHIVED);
+
         match action {
             See => Ok(()),
             Read if self.is_bot => member(),

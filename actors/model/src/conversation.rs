@@ -149,6 +149,7 @@ impl Conversation {
         if let Operation::Import { at_us, after_us, what } = &*command.verb {
             return self.import(command, (*at_us, *after_us), what);
         }
+
         let Some(row) = &self.row else { return Decision::refuse(code::CHANNEL_NOT_FOUND) };
         let kind = row.kind();
         if let Err(refusal) = self.check_access(command, row) {
@@ -158,6 +159,7 @@ impl Conversation {
             // The creating event, a follow-up, is still in flight. It must be the log's first event.
             return Decision::Refuse(Refusal::Busy { retry_after_ms: 200 });
         }
+
         match &*command.verb {
             Operation::Post { content, thread_us, reply_broadcast, client_msg_id } => {
                 self.post(content, *thread_us, *reply_broadcast, client_msg_id)
@@ -251,6 +253,7 @@ impl Conversation {
             return Decision::refuse(code::INVALID_NAME);
         }
         let Some(user) = &command.sender else { return Decision::refuse(code::NO_PERMISSION) };
+
         let is_new = match self.rows.find(target_us) {
             message_cache::MessageLookup::Unknown => return Decision::Need(MissingRow::Message(target_us)),
             message_cache::MessageLookup::Absent => return Decision::refuse(code::MESSAGE_NOT_FOUND),
@@ -265,6 +268,7 @@ impl Conversation {
                 is_new
             }
         };
+
         // The message lists every emoji that it has ever had, so a first reaction needs no read.
         match (self.rows.reacted(target_us, &name, user).or(is_new.then_some(false)), add) {
             (None, _) => Decision::Need(MissingRow::Reaction(target_us, name, user.clone())),

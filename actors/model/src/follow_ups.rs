@@ -228,6 +228,7 @@ fn of_conversation(
     let joined = |user: &str, kind: ConversationKind| {
         to(user, "joined", Operation::NoteJoined { channel: channel.clone(), seq, kind })
     };
+
     match body {
         Body::Created(created) => {
             created.members.iter().filter_map(|user| joined(user, created.kind())).collect()

@@ -115,12 +115,14 @@ impl ItemTable {
         if !self.kinds.contains(&kind) {
             return Decision::refuse(code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE);
         }
+
         // The id of an emoji or a command is its name, which may be in any script.
         let is_name = matches!(kind, ItemKind::Emoji | ItemKind::Command);
         let is_allowed = |c: char| c.is_ascii_graphic() || (is_name && crate::names::is_word_char(c));
         if id.is_empty() || id.chars().count() > ITEM_ID_BYTES_MAX || !id.chars().all(is_allowed) {
             return Decision::refuse(code::INVALID_ITEM_ID);
         }
+
         let Some(existing) = self.get(kind, id) else {
             return Decision::Need(MissingRow::Item(kind, id.clone()));
         };
@@ -198,6 +200,7 @@ fn decide_put(id: &str, item: &ItemRow, when: PutCondition, existing: Option<&It
     if item.encoded_len() > ITEM_BYTES_MAX {
         return Decision::refuse(code::ITEM_TOO_LARGE);
     }
+
     let (creator, created_us) =
         existing.map_or_else(Default::default, |existing| (existing.creator.clone(), existing.created_us));
     let what = match (existing.and_then(|existing| existing.what.as_ref()), &item.what) {
@@ -208,6 +211,7 @@ fn decide_put(id: &str, item: &ItemRow, when: PutCondition, existing: Option<&It
         _ => item.what.clone(),
     };
     let item = ItemRow { creator, created_us, what, ..ItemRow::default() };
+
     let (users_before, before_us) = match existing {
         Some(ItemRow { what: Some(What::Usergroup(group)), updated_us, .. }) => {
             (group.users.clone(), *updated_us)

@@ -163,7 +163,7 @@ fn targets(markup: &str) -> impl Iterator<Item = &str> {
     memchr::memchr_iter(b'<', markup.as_bytes()).filter_map(|at| {
         let rest = &markup[at + 1..];
         let (inside, after) = rest.split_at(memchr::memchr2(b'<', b'>', rest.as_bytes())?);
-        inside.split('|').next().filter(|_| after.starts_with('>'))
+        if after.starts_with('>') { inside.split('|').next() } else { None }
     })
 }
 

@@ -27,7 +27,7 @@ pub fn channel_of_item(id: &str) -> Option<ConversationId> {
 /// Returns the channel that an event of the workspace's log makes private.
 pub fn channel_of(event: &Event) -> Option<ConversationId> {
     let Some(Body::ItemKept(kept)) = &event.body else { return None };
-    channel_of_item(&kept.id).filter(|_| event.sender.is_empty())
+    if event.sender.is_empty() { channel_of_item(&kept.id) } else { None }
 }
 
 /// Returns whether an event of a channel's log makes it private.

@@ -187,6 +187,7 @@ impl WorkspaceLog {
         if members.iter().any(|user| !self.users.contains_key(user)) {
             return Decision::refuse(code::USER_NOT_FOUND);
         }
+
         append(Body::ConversationAdded(v1::ConversationAdded {
             channel: channel.to_string(),
             name: name.to_owned(),
@@ -236,6 +237,7 @@ impl WorkspaceLog {
         if let Some(channel) = privacy::channel_of(event) {
             self.conversations.entry(channel).and_modify(|(_, kind)| *kind = ConversationKind::Private);
         }
+
         let write = match &event.body {
             Some(Body::WorkspaceCreated(created)) => {
                 let row = WorkspaceRow {

@@ -15,7 +15,10 @@ pub fn file(name: &str) -> Option<(&str, Micros)> {
     let (folder, file) = name.split_once('/')?;
     let date = file.strip_suffix(".json").filter(|stem| !stem.contains('/'))?;
     let is_plain = !folder.is_empty() && folder != "." && folder != ".." && !folder.contains('\\');
-    Some((folder, parse(date.get(..DATE_CHARS)?)?)).filter(|_| is_plain)
+    if !is_plain {
+        return None;
+    }
+    Some((folder, parse(date.get(..DATE_CHARS)?)?))
 }
 
 /// Returns the start of the day for a file name without a folder, such as `2026-12-18.json`, in any letter case.

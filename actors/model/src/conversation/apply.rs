@@ -84,6 +84,7 @@ impl Conversation {
             bucket: bucket_of(event.seq),
             ..MessageRow::default()
         };
+
         let mut views = Vec::with_capacity(2);
         let parent = self.update_thread_summary(posted.thread_us, event.seq, |parent| {
             parent.reply_count += 1;
@@ -96,6 +97,7 @@ impl Conversation {
             // Files in an imported archive are only links; their content is not stored here.
             views.extend(files::shared(&row));
         }
+
         let message = Some(self.rows.put_new(row, event.seq));
         EventEffects { views, aside: EventContext { message, parent, previous: None } }
     }
@@ -136,7 +138,9 @@ impl Conversation {
             views.pop();
         }
         views.extend(files::unshared(&previous));
+
         let mut event_context = EventContext { previous: Some(previous.clone()), ..EventContext::default() };
+        // A parent stays as a tombstone, so that its replies can still be reached.
         if previous.reply_count > 0 {
             let mut tombstone = previous.as_ref().clone();
             tombstone.kind = MessageKind::Tombstone.into();
@@ -147,12 +151,14 @@ impl Conversation {
             event_context.message = Some(self.rows.put(tombstone, event.seq));
             return EventEffects { views, aside: event_context };
         }
+
         let parent_us = previous.thread_us;
         let before = self.rows.reply_before(parent_us, target_us);
         self.rows.remove(target_us, event.seq);
         if parent_us == 0 || previous.reply_broadcast {
             views.push(ViewWrite::MessageGone { bucket, us: target_us });
         }
+
         if parent_us != 0 {
             views.push(ViewWrite::ReplyGone { parent_us, us: target_us });
             event_context.parent = self.update_thread_summary(parent_us, event.seq, |parent| {
@@ -199,9 +205,10 @@ impl Conversation {
             message = Some(self.rows.put(row, seq));
         }
         let name = name.to_owned();
-        views.push(match is {
-            true => ViewWrite::Reaction { bucket, us, name, user, seq },
-            false => ViewWrite::ReactionGone { bucket, us, name, user },
+        views.push(if is {
+            ViewWrite::Reaction { bucket, us, name, user, seq }
+        } else {
+            ViewWrite::ReactionGone { bucket, us, name, user }
         });
         EventEffects { views, aside: EventContext { message, ..EventContext::default() } }
     }
@@ -263,6 +270,7 @@ impl Conversation {
                 _ => row.archived = false,
             }
         }
+
         let views = vec![self.row_write()];
         let actor = match &event.body {
             Some(Body::Renamed(renamed)) => &renamed.by,
@@ -283,6 +291,7 @@ impl Conversation {
         if event.past {
             return EventEffects { views, aside: EventContext::default() };
         }
+
         let old_name = match &event.body {
             Some(Body::Renamed(renamed)) => renamed.old_name.clone(),
             _ => String::new(),
@@ -296,6 +305,7 @@ impl Conversation {
             bucket: bucket_of(event.seq),
             ..MessageRow::default()
         };
+
         views.push(ViewWrite::Message(row.clone()));
         let message = Some(self.rows.put(row, event.seq));
         EventEffects { views, aside: EventContext { message, ..EventContext::default() } }

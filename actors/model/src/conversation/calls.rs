@@ -64,6 +64,7 @@ impl Conversation {
             MessageLookup::Absent => return Decision::refuse(code::MESSAGE_NOT_FOUND),
             MessageLookup::Row(row) => row,
         };
+
         let call: Value = serde_json::from_str(call).unwrap_or_default();
         let mut content = row.content.clone().unwrap_or_default();
         let mut blocks: Vec<Value> = serde_json::from_str(&content.blocks).unwrap_or_default();
@@ -77,6 +78,7 @@ impl Conversation {
         if !has_room || !blocks.iter().any(is_stale) {
             return Decision::Nothing(Some(row));
         }
+
         blocks.iter_mut().filter(|block| is_stale(block)).for_each(|block| block["call"] = call.clone());
         content.blocks = Value::Array(blocks).to_string();
         match check_content(&content, &self.limits) {

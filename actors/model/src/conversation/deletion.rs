@@ -57,6 +57,7 @@ impl Conversation {
             Body::ItemDropped(_) if self.is_deleted() => self.items.apply(event).views,
             _ => return None,
         };
+
         self.last_us = event.us;
         Some(views)
     }

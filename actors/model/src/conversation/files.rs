@@ -155,6 +155,7 @@ impl Conversation {
         let Some(shown) = files(&row).find(|shown| shown.id == file) else {
             return Decision::refuse(code::ITEM_NOT_FOUND);
         };
+
         let Some(new) = &update.file else {
             let filetype = shown.filetype.clone();
             let snippet = shown.snippet;
@@ -167,10 +168,12 @@ impl Conversation {
                 ..ItemKept::default()
             }));
         };
+
         let new = &File { referenced: shown.referenced, ..new.clone() };
         if new == shown || (new.id == shown.id && new.scan() == FileScan::Pending) {
             return Decision::Nothing(None);
         }
+
         let mut content = row.content.clone().unwrap_or_default();
         if shown.referenced && new.id != shown.id {
             replace_references(&mut content, shown, new);

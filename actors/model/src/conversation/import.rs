@@ -63,10 +63,12 @@ impl Conversation {
             let members: Vec<UserId> = members.collect();
             return with_import_time(at_us, self.create(&created.name, created.kind(), &members));
         }
+
         let Some(row) = &self.row else { return Decision::refuse(code::CHANNEL_NOT_FOUND) };
         if !self.created || after_us > self.last_us {
             return Decision::Refuse(Refusal::Busy { retry_after_ms: EARLY_RETRY_MS });
         }
+
         let kind = row.kind();
         let is_removal =
             at_us == AFTER_HISTORY && command.sender.is_none() && !matches!(what, Body::Posted(_));
@@ -102,6 +104,7 @@ impl Conversation {
             }
             _ => Decision::refuse(code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE),
         };
+
         if is_removal { self.date_removal(decision) } else { with_import_time(at_us, decision) }
     }
 

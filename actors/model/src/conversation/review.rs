@@ -62,6 +62,7 @@ impl Conversation {
     ) -> Option<Requirements> {
         let of_change = || Requirements::of_change(row, sender, false);
         let of_item = |kind: ItemKind| matches!(kind, ItemKind::Pin | ItemKind::Bookmark).then(of_change);
+
         match body {
             Body::Posted(posted) => {
                 let is_in_thread = posted.thread_us != 0 && !posted.reply_broadcast;

@@ -36,6 +36,7 @@ impl Conversation {
                 return Decision::refuse(code::MESSAGE_NOT_FOUND);
             }
         };
+
         if super::write::may(command, &row, OnMessage::Edit).is_err() {
             return Decision::refuse(code::MESSAGE_NOT_OWNED_BY_APP);
         }
@@ -46,6 +47,7 @@ impl Conversation {
         if piece.streaming && row.body_seqs.len() > self.limits.message_edits_max {
             return Decision::refuse(code::EDIT_WINDOW_CLOSED);
         }
+
         let mut content = extended(before, piece);
         let attached = super::files::follow_edit(&mut content, &piece.files);
         if let Err(refusal) = attached.and(check_content(&content, &self.limits)) {
@@ -54,6 +56,7 @@ impl Conversation {
         if row.content.as_ref() == Some(&content) {
             return Decision::Nothing(Some(row));
         }
+
         append_silent(Body::Edited(v1::Edited {
             target_us,
             content: Some(content),
@@ -109,6 +112,7 @@ fn merge(blocks: &mut Vec<Value>, mut new: Value) {
         blocks[at..].rotate_left(1);
         plan = Some(blocks.len() - 1);
     }
+
     match new["type"].as_str() {
         Some("markdown") => {
             if let Some(last) = blocks.last_mut().filter(|last| is_own(last, "markdown"))
@@ -136,6 +140,7 @@ fn merge(blocks: &mut Vec<Value>, mut new: Value) {
         }
         _ => {}
     }
+
     new["block_id"] = format!("{ID_PREFIX}{}", blocks.len()).into();
     blocks.push(new);
 }

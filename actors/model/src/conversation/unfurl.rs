@@ -27,6 +27,7 @@ impl Conversation {
         if row.body_seqs.len() > self.limits.message_edits_max {
             return Decision::refuse(code::EDIT_WINDOW_CLOSED);
         }
+
         let mut content = row.content.clone().unwrap_or_default();
         if let Ok([link]) = serde_json::from_str::<[String; 1]>(attachments) {
             if write::may(command, &row, OnMessage::Edit).is_err() {
@@ -42,6 +43,7 @@ impl Conversation {
                 content.removed_previews.iter().any(|removed| removed == link)
             });
         }
+
         if let Err(refusal) = check_content(&content, &self.limits) {
             return Decision::Refuse(refusal);
         }

@@ -28,6 +28,7 @@ impl Conversation {
             Ok(parent_us) => parent_us,
             Err(decision) => return *decision,
         };
+
         // A recovered reply has the content of its last edit. It is posted anew, so it counts like any broadcast.
         let reply_broadcast = reply_broadcast || content.broadcast_by_edit;
         let shown = thread_us == 0 || (reply_broadcast && !cluster::planted!(BroadcastNotCounted));

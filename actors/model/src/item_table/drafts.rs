@@ -18,7 +18,10 @@ pub const CALL_PREFIX: &str = "call:";
 /// Refuses a write that does not name the stored version, and turns one without text into a removal. Returns `None`
 /// if the ordinary rules apply.
 pub(super) fn decide(id: &str, item: &ItemRow, existing: Option<&ItemRow>) -> Option<Decision> {
-    let new = record(item).filter(|_| id.starts_with(DRAFT_PREFIX) || id.starts_with(CALL_PREFIX))?;
+    if !id.starts_with(DRAFT_PREFIX) && !id.starts_with(CALL_PREFIX) {
+        return None;
+    }
+    let new = record(item)?;
     if new.text_seq != existing.and_then(record).map_or(0, |stored| stored.text_seq) {
         return Some(Decision::refuse(code::ITEM_EXISTS));
     }

@@ -58,7 +58,7 @@ impl Place<'_> {
     fn marks_in_word(&self, length: usize) -> Option<&str> {
         let touches_word = self.source[..self.range.start].ends_with(char::is_alphanumeric)
             || self.source[self.range.end..].starts_with(char::is_alphanumeric);
-        self.text().get(..length).filter(|_| touches_word)
+        if touches_word { self.text().get(..length) } else { None }
     }
 
     /// Returns the number that the author has given to a list item.
@@ -178,7 +178,9 @@ impl MarkupWriter {
             }
             TagEnd::BlockQuote(_) => {
                 // Slack's quotes do not nest, so only the outermost one is marked.
-                if let Some(start) = self.quotes.pop().filter(|_| self.quotes.is_empty()) {
+                if let Some(start) = self.quotes.pop()
+                    && self.quotes.is_empty()
+                {
                     let quoted = self.out.split_off(start);
                     self.out.extend(["> ", quoted.trim_end().replace('\n', "\n> ").as_str()]);
                 }
@@ -210,7 +212,8 @@ impl MarkupWriter {
         self.out.push_str(&"    ".repeat(self.lists.len().saturating_sub(1).min(LIST_INDENT_MAX)));
         match self.lists.last_mut() {
             Some(Some(numbers)) => {
-                let number = written.filter(|_| written != numbers.written).unwrap_or(numbers.next);
+                let number =
+                    if written == numbers.written { numbers.next } else { written.unwrap_or(numbers.next) };
                 self.out.push_str(&format!("{number}. "));
                 *numbers = Numbers { next: number + 1, written };
             }
@@ -220,18 +223,29 @@ impl MarkupWriter {
     }
 
     fn end_link(&mut self) {
+        let Some((start, url)) = self.links.pop() else { return };
         // An image inside a link leaves only its description.
-        let Some((start, url)) = self.links.pop().filter(|_| self.links.is_empty()) else { return };
+        if !self.links.is_empty() {
+            return;
+        }
+
         let label = self.out.split_off(start);
         let target = literal(&url.replace(' ', "%20").replace('|', "%7C"));
-        self.out.push_str(&match is_url(&target) {
+        let link = if is_url(&target) {
             // The parser reads Slack's own `<url|label>` as a link that is its own label.
-            true if label == literal(&url) => format!("<{label}>"),
-            true if label.is_empty() => format!("<{target}>"),
-            true => format!("<{target}|{label}>"),
-            false if target.is_empty() => label,
-            false => format!("{label} ({target})"),
-        });
+            if label == literal(&url) {
+                format!("<{label}>")
+            } else if label.is_empty() {
+                format!("<{target}>")
+            } else {
+                format!("<{target}|{label}>")
+            }
+        } else if target.is_empty() {
+            label
+        } else {
+            format!("{label} ({target})")
+        };
+        self.out.push_str(&link);
     }
 
     /// Starts a block: on a new line inside a list, and after an empty line elsewhere.

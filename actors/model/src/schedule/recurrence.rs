@@ -49,7 +49,10 @@ pub fn next(reminder: &Reminder, now: Micros) -> Option<Micros> {
 /// Moves a reminder to another zone. The pending occurrence keeps its local date and time, so none is lost or repeated.
 /// If that time has passed there, it is due at once.
 pub fn moved(reminder: &Reminder, tz: &str) -> Reminder {
-    let Some(to) = Zone::named(tz).filter(|_| tz != reminder.tz) else { return reminder.clone() };
+    if tz == reminder.tz {
+        return reminder.clone();
+    }
+    let Some(to) = Zone::named(tz) else { return reminder.clone() };
     let (from, first) = origin(reminder);
     let at_us = to.instant(from.local(reminder.at_us).date().to_datetime(first.time()));
     Reminder { at_us, tz: tz.to_owned(), ..reminder.clone() }

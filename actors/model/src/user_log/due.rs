@@ -67,7 +67,10 @@ impl UserLog {
         let Some(schedule) = &mut self.schedule else { return applied };
         let before = schedule.clone();
         let mut seqs = schedule.take(&reason);
-        seqs.extend(has_message_text.then_some(event.seq));
+        if has_message_text {
+            seqs.push(event.seq);
+        }
+
         let log = LogId::of_user(&self.workspace, &self.user);
         let is_open = !follow_ups::derive(&log, event, |_| true).is_empty();
         if let Some(at_us) = at_us {
@@ -76,6 +79,7 @@ impl UserLog {
         if is_open {
             schedule.put(unsettled_reason(event.seq), ALWAYS, std::mem::take(&mut seqs));
         }
+
         if !seqs.is_empty() {
             let rows = seqs.into_iter().map(|seq| (bucket_of(seq), seq)).collect();
             applied.views.push(ViewWrite::Redact { rows });
@@ -94,6 +98,7 @@ impl UserLog {
                 if is_retention { schedule::time_in_id(id) } else { item.and_then(schedule::time_of) };
             (schedule::reason(kind, id), at_us, kind == ItemKind::Scheduled)
         };
+
         let (reason, at_us, has_message_text) = match &event.body {
             Some(Body::FellDue(FellDue { id, item, left })) => {
                 let kind = item.as_ref().map_or(ItemKind::Unknown, kind_of);

@@ -62,7 +62,11 @@ impl Language {
     /// Returns the searchable form of a word's stem, unless that is the word itself. The word is in its searchable
     /// form, or in a spelling from [`super::append`].
     pub fn stem(self, word: &str) -> Option<String> {
-        let algorithm = self.0.filter(|_| self.applies_to(word))?;
+        let algorithm = self.0?;
+        if !self.applies_to(word) {
+            return None;
+        }
+
         let stemmer = Stemmer::new(algorithm);
         let stem = if algorithm == Algorithm::English {
             stemmer.stem(word).into_owned()

@@ -153,6 +153,7 @@ impl Splitter {
             }
             return;
         }
+
         let script = match category {
             // An emoji is a word by itself, like a Chinese character.
             GeneralCategory::OtherSymbol => Script::Han,
@@ -162,6 +163,7 @@ impl Splitter {
             _ if char == 'ー' => Script::Katakana,
             _ => CodePointMapData::<Script>::new().get(char),
         };
+
         let has_case = kind_of(script) == Kind::Word;
         self.push_letter(
             if has_case { CaseMapperBorrowed::new().simple_fold(char) } else { char },
@@ -205,7 +207,9 @@ impl Splitter {
     }
 
     fn extend(&mut self, char: char) {
-        if let Some(last) = self.pieces.last_mut().filter(|_| self.length < WORD_CHARS_MAX) {
+        if self.length < WORD_CHARS_MAX
+            && let Some(last) = self.pieces.last_mut()
+        {
             last.text.push(char);
             self.length += 1;
         }

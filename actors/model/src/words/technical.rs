@@ -15,6 +15,7 @@ pub(super) fn joined(pieces: Vec<Piece>) -> Vec<Piece> {
     if !pieces.iter().any(may_join) {
         return pieces;
     }
+
     let mut done: Vec<Piece> = Vec::with_capacity(pieces.len());
     let mut pieces = pieces.into_iter().peekable();
     while let Some(piece) = pieces.next() {
@@ -24,6 +25,7 @@ pub(super) fn joined(pieces: Vec<Piece>) -> Vec<Piece> {
             done.push(piece);
             continue;
         };
+
         let next = pieces.peek().filter(|next| piece.touches(next)).map_or("", |next| &next.text);
         let has_room = last.text.len() + next.len() < WORD_CHARS_MAX;
         match (last.text.as_bytes(), sign(&piece), next.bytes().next().unwrap_or_default()) {

@@ -22,6 +22,7 @@ impl WorkspaceLog {
         if let Some(sender) = &command.sender {
             self.check_sender(sender, user, row, &next)?;
         }
+
         let assigns_role = next.role != row.role;
         if assigns_role && row.bot {
             return Err(Refusal::Named(code::USER_IS_BOT));
@@ -33,6 +34,7 @@ impl WorkspaceLog {
         if is_active_owner(row) && !is_active_owner(&next) && !is_exempt && !self.has_owner_besides(user) {
             return Err(Refusal::Named(code::LAST_OWNER));
         }
+
         if next.name.to_lowercase() != row.name.to_lowercase() {
             self.check_user_name(&next.name, "").map_err(Refusal::Named)?;
         }
@@ -41,6 +43,7 @@ impl WorkspaceLog {
         {
             return Err(Refusal::Named(code::EMAIL_TAKEN));
         }
+
         let role = if assigns_role { next.role } else { WorkspaceRole::Unknown.into() };
         let name = if next.name == row.name { String::new() } else { next.name.clone() };
         Ok((next != *row).then(|| UserChanged { role, name, ..profile::event(user.to_string(), next) }))

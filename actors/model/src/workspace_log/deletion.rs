@@ -40,9 +40,10 @@ impl WorkspaceLog {
                 _ => return None,
             },
             (_, Operation::ChangeUser { user, fields }) if self.is_erased(user.as_str()) => {
-                match fields.iter().any(|(name, value)| name == DEACTIVATED && value == "true") {
-                    true => Decision::Nothing(None),
-                    false => Decision::refuse(code::USER_ERASED),
+                if fields.iter().any(|(name, value)| name == DEACTIVATED && value == "true") {
+                    Decision::Nothing(None)
+                } else {
+                    Decision::refuse(code::USER_ERASED)
                 }
             }
             (_, Operation::Drop { .. }) => return None,

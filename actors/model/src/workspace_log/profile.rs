@@ -69,25 +69,33 @@ pub fn is_valid_real_name(name: &str) -> bool {
 pub(super) fn with_fields(row: &UserRow, fields: &[(String, String)]) -> Result<UserRow, &'static str> {
     let mut next = row.clone();
     let new = |name: &str| fields.iter().find(|(known, _)| known == name).map(|(_, value)| value.trim());
+
     for (name, accessor) in FIELDS {
         let Some(value) = new(name) else { continue };
         let is_status = *name == "status_text";
         let chars_max = if is_status { STATUS_CHARS_MAX } else { FIELD_CHARS_MAX };
-        match value.chars().count() > chars_max {
-            true if is_status => return Err(code::PROFILE_STATUS_SET_FAILED_TOO_LONG),
-            true => return Err(code::PROFILE_TOO_LONG),
-            false if name.ends_with("_name") && RESERVED_NAMES.contains(&value.to_lowercase().as_str()) => {
-                return Err(code::RESERVED_NAME);
-            }
-            false if value.chars().any(char::is_control) => return Err(code::INVALID_PROFILE),
-            false => value.clone_into(accessor(&mut next)),
+        if value.chars().count() > chars_max {
+            return Err(if is_status {
+                code::PROFILE_STATUS_SET_FAILED_TOO_LONG
+            } else {
+                code::PROFILE_TOO_LONG
+            });
         }
+        if name.ends_with("_name") && RESERVED_NAMES.contains(&value.to_lowercase().as_str()) {
+            return Err(code::RESERVED_NAME);
+        }
+        if value.chars().any(char::is_control) {
+            return Err(code::INVALID_PROFILE);
+        }
+        value.clone_into(accessor(&mut next));
     }
+
     if let Some(until) = new(STATUS_EXPIRATION) {
         let seconds: u64 =
             if until.is_empty() { Ok(0) } else { until.parse() }.or(Err(code::INVALID_PROFILE))?;
         profile_mut(&mut next).status_until_us = seconds.saturating_mul(1_000_000);
     }
+
     if let Some(name) =
         new(time_zone::FIELD).filter(|name| !name.eq_ignore_ascii_case(time_zone::name_of(row)))
     {
@@ -102,9 +110,11 @@ pub(super) fn with_fields(row: &UserRow, fields: &[(String, String)]) -> Result<
         profile.tz_label = String::new();
         profile.tz_offset = 0;
     }
+
     if let Some(url) = new(PHOTO_URL).filter(|url| !url.is_empty() || row.profile.is_some()) {
         url.clone_into(&mut profile_mut(&mut next).photo_url);
     }
+
     for (name, is) in [(DEACTIVATED, &mut next.deactivated), (GUEST, &mut next.guest)] {
         *is = new(name).map_or(*is, |value| value == "true");
     }
@@ -118,6 +128,7 @@ pub(super) fn with_fields(row: &UserRow, fields: &[(String, String)]) -> Result<
         next.credentials_since_us =
             row.credentials_since_us.max(since_us.parse().or(Err(code::INVALID_PROFILE))?);
     }
+
     sync_names(row, &mut next);
     normalize_status(row, &mut next)?;
     Ok(next)

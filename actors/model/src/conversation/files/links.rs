@@ -36,12 +36,13 @@ fn rewritten(text: &str, id: &str, replacement: Replacement<'_>) -> String {
     while let Some((before, after)) = rest.split_once(URL_PATH) {
         let path = leading_path(after);
         let named = path.split('/').next().and_then(|names| names.split_once('-'));
-        match trailing_address(before).filter(|_| named.is_some_and(|(_, file)| file == id)) {
-            Some(address) => {
-                out.push_str(&before[..before.len() - address.len()]);
-                out.push_str(&replacement(address, path));
-            }
-            None => out.extend([before, URL_PATH, path]),
+        if let Some(address) = trailing_address(before)
+            && named.is_some_and(|(_, file)| file == id)
+        {
+            out.push_str(&before[..before.len() - address.len()]);
+            out.push_str(&replacement(address, path));
+        } else {
+            out.extend([before, URL_PATH, path]);
         }
         rest = &after[path.len()..];
     }

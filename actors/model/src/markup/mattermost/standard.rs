@@ -46,7 +46,10 @@ pub(super) fn with_markdown_links(text: &str) -> String {
         let is_verbatim = code.peek().is_some_and(|range| range.contains(&at))
             || before.ends_with('\\')
             || before.ends_with("](");
-        let Some((url, label)) = slack_link_at(&text[at..]).filter(|_| !is_verbatim) else { continue };
+        if is_verbatim {
+            continue;
+        }
+        let Some((url, label)) = slack_link_at(&text[at..]) else { continue };
 
         // After an exclamation mark, the link would be an image.
         match before.strip_suffix('!') {
@@ -125,13 +128,19 @@ impl<'a> Fence<'a> {
             out.push(format!("{fence}{info}"));
         } else {
             out.push(fence.clone());
-            out.extend((!info.is_empty()).then(|| format!("{prefix}{info}")));
+            if !info.is_empty() {
+                out.push(format!("{prefix}{info}"));
+            }
         }
 
         out.extend(following[..end].iter().map(|line| (*line).to_owned()));
-        out.extend(is_loose.then(|| last.to_owned()));
+        if is_loose {
+            out.push(last.to_owned());
+        }
         out.push(fence);
-        out.extend((!after.is_empty()).then(|| format!("{prefix}{after}")));
+        if !after.is_empty() {
+            out.push(format!("{prefix}{after}"));
+        }
         Some(end + 1)
     }
 }
@@ -184,6 +193,7 @@ fn with_standard_blocks(text: &str) -> String {
     // Once a fence has no end, no later one of the same marks has.
     let mut endless = Vec::new();
     let mut at = 0;
+
     while let Some(line) = lines.get(at) {
         at += 1;
         let is_indented_code = open.is_empty() && line.starts_with("    ");
