@@ -44,7 +44,7 @@ struct UserConnections {
 impl UserConnections {
     /// Returns the time at which the last connection becomes idle, if all of them can.
     fn idle_at(&self) -> Option<Duration> {
-        self.reporting.last().filter(|_| self.silent == 0).map(|(at, _)| *at)
+        if self.silent == 0 { self.reporting.last().map(|(at, _)| *at) } else { None }
     }
 
     fn activity(&self, now: Duration) -> UserActivity {

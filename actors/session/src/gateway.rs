@@ -181,6 +181,7 @@ impl Gateway {
         let gateway = node.to_owned();
         let active = metrics::gauge!("ws_connections_active", "region" => region, "gateway_id" => gateway);
         let node = node.into();
+
         crate::write_behind::other_region::serve(&context);
         Self(Arc::new(GatewayInner {
             admission: Admission::new(&context, shards.len()),
@@ -230,6 +231,7 @@ impl Gateway {
         if self.is_suspended() {
             return Err(Refusal::Unavailable("the node is partitioned from other nodes".into()));
         }
+        // The permit comes first, because the memory check counts the new session.
         let Some(permit) = self.0.limiter.try_acquire().filter(|_| self.has_memory_for_session()) else {
             metrics::counter!("waggle_sessions_refused_total").increment(1);
             return Err(Refusal::Busy { retry_after_ms: 1000 });

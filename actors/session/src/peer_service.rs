@@ -55,6 +55,7 @@ impl PeerService {
             }
             .boxed();
         }
+
         match call {
             PeerCall::Do { log, command, .. } => {
                 let (reply, done) = oneshot::channel();

@@ -169,6 +169,7 @@ impl Relay {
                 let _ = self.shards[shard].send(ShardMessage::Events(batch.clone())).await;
             }
         }
+
         // The read runs in its own task, so that a gap in one log does not delay the others.
         if let Some(after) = arrived.missing_after {
             metrics::counter!("waggle_relay_gaps_total").increment(1);
@@ -218,6 +219,7 @@ impl Relay {
         if !upstream.shards.contains(&shard) {
             upstream.shards.push(shard);
         }
+
         if upstream.ready {
             let _ = answer.send(Some(upstream.order.last()));
             return;

@@ -243,6 +243,7 @@ impl Session {
             if let Some(ending) = self.ending.take() {
                 return ending;
             }
+
             if reading.is_none() {
                 reading = self.next_read();
             }
@@ -258,6 +259,7 @@ impl Session {
                     return ending;
                 }
             }
+
             // This ends before the next mail is taken, so no later event overtakes a check or a subscription.
             if self.has_deferred() {
                 Box::pin(self.run_deferred_showing_life(socket)).await;
@@ -301,6 +303,7 @@ impl Session {
                 false
             }
         };
+
         if lagged {
             self.lagged();
         }

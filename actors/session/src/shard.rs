@@ -286,6 +286,7 @@ impl Shard {
             if let Err(at) = entry.subscribers.binary_search(&session) {
                 entry.subscribers.insert(at, session);
             }
+
             if entry.state == SubscriptionState::Ready {
                 tails.push((log, Some(entry.tail)));
                 continue;
@@ -294,6 +295,7 @@ impl Shard {
             entry.waiting.push(tx);
             pending.push((log, rx));
         }
+
         if pending.is_empty() {
             let _ = answer.send(tails);
             return;

@@ -65,6 +65,7 @@ pub(super) async fn check_user_limit<S: FrameSocket>(
     if permit.count_for(login) {
         return Ok(());
     }
+
     let code = CloseCode::TooManyConnections;
     let max = permit.context().config.sessions_per_user_max;
     let detail = format!(
@@ -79,6 +80,7 @@ pub(super) async fn check_user_limit<S: FrameSocket>(
             native::server_frame(re, Frame::Refused(refused), form)
         }
     };
+
     let _ = socket.send(&[reply]).await;
     Err(code.into())
 }
@@ -100,6 +102,7 @@ pub(super) async fn wait_for_budget<S: FrameSocket>(
     let Err(refusal) = permit.gateway().admission().wait_for_budget(&login.workspace).await else {
         return Ok(());
     };
+
     let (reply, address) = match form {
         // An RTM client gets its next URL from `rtm.connect`.
         WireForm::Rtm => (frame::text(rtm::refused(None, -1, refusal.code()).as_bytes()), None),
@@ -108,6 +111,7 @@ pub(super) async fn wait_for_budget<S: FrameSocket>(
             (native::refuse(re, &refusal, form), Some(address))
         }
     };
+
     let _ = socket.send(&[reply]).await;
     let delay_ms = Some(refusal.retry_after_ms());
     Err(Rejection(Close { code: CloseCode::TooManyConnections, delay_ms, address }))

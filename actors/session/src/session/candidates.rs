@@ -25,7 +25,9 @@ pub(super) async fn retain_allowed(
         } else {
             members.next().flatten().inspect(|member| candidate.row.seq = member.seq).is_some()
         };
-        candidates.extend(is_allowed.then_some(candidate));
+        if is_allowed {
+            candidates.push(candidate);
+        }
     }
     Ok(())
 }

@@ -29,6 +29,7 @@ pub fn parse_request(login: &Login, frame: Frame) -> Result<ClientRequest, Refus
         let log = Context::conversation(&login.workspace, &channel);
         Ok(ClientRequest::Command(log, Command::by(&login.user, verb).keyed(key)))
     };
+
     match frame {
         Frame::Post(post) => command(
             &post.channel,

@@ -40,12 +40,14 @@ pub(super) async fn read_range(
             },
         };
     }
+
     let since = match row {
         Some(None) => return Err(Refusal::Named(code::NOT_IN_CHANNEL)),
         Some(Some(MemberRow { seq, .. })) => seq.saturating_sub(1),
         // Not a conversation, so no membership applies.
         None => 0,
     };
+
     let replay = context.router.read(log, after.max(since), limit).await;
     replay.map_err(|error| Refusal::Unavailable(error.to_string()))
 }

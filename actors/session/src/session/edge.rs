@@ -121,6 +121,7 @@ impl Session {
         let cache = EdgeCache::of(context);
         let wanted = std::mem::take(&mut push.wanted);
         let viewer = query::viewer(&self.login, context.host.now_us());
+
         let describe = |directory: &Directory| -> Vec<DirectoryUser> {
             wanted
                 .iter()
@@ -128,6 +129,7 @@ impl Session {
                 .map(|user| query::describe_user(user, viewer))
                 .collect()
         };
+
         let seq = self.cursors.position(&ChannelId::Workspace(workspace.clone())).unwrap_or(u64::MAX);
         let cached = cache.read_at(workspace, seq, |directory| {
             Some(describe(directory)).filter(|all| all.len() == wanted.len())
@@ -144,6 +146,7 @@ impl Session {
                 }
             },
         };
+
         context.public_url(workspace).update_users(&mut users);
         push.record_sent(wanted);
         metrics::counter!("waggle_profiles_pushed_total").increment(users.len() as u64);

@@ -29,6 +29,7 @@ impl Session {
             // Nothing that was queued behind the token's revocation may be delivered.
             return;
         }
+
         match message {
             ToSession::Event(delivery) => self.live_event(&delivery),
             ToSession::LastEvent(count, delivery) => {
@@ -151,6 +152,7 @@ impl Session {
             // The log was left or resubscribed at another cursor during the read, so the result does not continue it.
             return;
         }
+
         let replay = match replay {
             Ok(replay) => replay,
             Err(StoreError::Damaged(damage)) if channel.conversation().is_some() => {
@@ -168,6 +170,7 @@ impl Session {
                 return self.end(CloseCode::Restarting);
             }
         };
+
         let first = replay.events.first().map_or(replay.first, |delivery| delivery.event.seq);
         if self.cursors.skip_to(&channel, first) {
             if self.form != WireForm::Rtm {
@@ -179,6 +182,7 @@ impl Session {
                 return self.unverified_memberships.push(channel);
             }
         }
+
         for delivery in &replay.events {
             if self.cursors.read(&channel, delivery.event.seq) {
                 self.emit(delivery);
@@ -324,9 +328,12 @@ impl Session {
             let placement = &self.context().placement;
             let login = &self.login;
             // For other reasons the preferred gateway may be this node, before the others know that it is draining.
-            let preferred = placement.preferred_url(&login.workspace, &login.user, "connect");
-            let address =
-                preferred.filter(|_| reason == MOVED).unwrap_or_else(|| placement.drain_url("connect"));
+            let preferred = if reason == MOVED {
+                placement.preferred_url(&login.workspace, &login.user, "connect")
+            } else {
+                None
+            };
+            let address = preferred.unwrap_or_else(|| placement.drain_url("connect"));
             let away = GoAway { reason: reason.to_owned(), delay_ms, address };
             self.out.push(native::server_frame(0, Say::GoAway(away), self.form));
         } else if reason == MOVED {
@@ -412,6 +419,7 @@ impl Session {
         if joins.is_empty() {
             return Ok(());
         }
+
         let channels: Vec<_> = joins.iter().map(|(channel, _)| channel.clone()).collect();
         let mut tails = self.subscribe(&channels).await?;
         let mut from = Vec::with_capacity(joins.len());
@@ -421,6 +429,7 @@ impl Session {
                 self.clamp_cursor(&channel, self.cursors.start_cursor(&channel, cursor), &mut tails).await;
             from.push((channel, cursor, further.max(cursor)));
         }
+
         let current = self.current_joins(from).await;
         let begun = self.start_following(current, tails).await;
         self.release_unfollowed(channels);

@@ -71,8 +71,10 @@ async fn admit<S: FrameSocket>(
             Err(refusal) => return Err(reject(socket, re, &refusal, form).await),
         },
     };
+
     check_user_limit(&mut permit, socket, (re, form), &login).await?;
     wait_for_budget(&permit, socket, (re, form), &login).await?;
+
     let gateway = permit.gateway().clone();
     let workspace = login.workspace.clone();
     let subscribing = Box::pin(async {
@@ -88,6 +90,7 @@ async fn admit<S: FrameSocket>(
             return Err(reject(socket, re, &refusal, form).await);
         }
     };
+
     session.context().returns.forget(&session.login.token_hash);
     session.count_reconnect(&hello);
     session.marks = hello.marks_can_wait.then(Box::default);
@@ -107,11 +110,13 @@ async fn register_session(
     let config = &permit.context().config;
     let mailbox = Mailbox::new(config.session_mailbox_max);
     let rate = TokenBucket::new(config.rate_per_s, config.rate_burst, permit.context().host.monotonic());
+
     let (tx, rx) = oneshot::channel();
     let begun = ShardMessage::Open(mailbox.sender(), tx);
     permit.shard_mailbox().send(begun).await.map_err(|_| CloseCode::Restarting)?;
     let number = rx.await.map_err(|_| CloseCode::Restarting)?;
     permit.follow_home(&login.workspace, Connection::Session(mailbox.sender()));
+
     Ok(Session {
         activity: super::presence::track_activity(&permit, &login, hello),
         permit,
@@ -162,12 +167,14 @@ async fn await_hello<S: FrameSocket>(
             }
         }
     };
+
     let bytes = match context.host.timeout(limit, first).await {
         Err(_) => return Err(CloseCode::HelloTimeout),
         Ok(Some(Ok(Incoming::Text(bytes) | Incoming::Binary(bytes)))) => bytes,
         Ok(Some(Err(error))) => return Err(super::close_code_for(&error)),
         Ok(_) => return Err(CloseCode::ProtocolError),
     };
+
     match frame::decode_client(&bytes, form) {
         Ok(client) => match client.frame {
             Some(Frame::Hello(hello)) => Ok((client.id, hello)),
@@ -257,11 +264,13 @@ impl Session {
         let channels: Vec<_> =
             candidates.iter().map(|candidates| candidates.channel.clone().into()).collect();
         let mut tails = self.subscribe(&channels).await?;
+
         for FollowCandidate { channel, cursor, .. } in &mut candidates {
             if let Some(cursor) = cursor {
                 *cursor = self.clamp_cursor(&channel.clone().into(), *cursor, &mut tails).await;
             }
         }
+
         let begun = match retain_allowed(self.context(), &self.login, &mut candidates).await {
             Ok(()) => {
                 let start = |candidates: FollowCandidate| {
@@ -274,6 +283,7 @@ impl Session {
             }
             Err(error) => Err(Refusal::Unavailable(error.to_string())),
         };
+
         self.release_unfollowed(channels);
         begun
     }
@@ -342,6 +352,7 @@ impl Session {
                 self.cursors.follow(&channel, cursor, *tail);
                 continue;
             }
+
             match self.damage(&channel).await {
                 Some(damage) => {
                     report_damaged_log(&channel, &damage);
@@ -403,6 +414,7 @@ impl Session {
         if self.form == WireForm::Rtm {
             return self.out.push(frame::text(actors_slack::rtm::hello().as_bytes()));
         }
+
         let config = &self.permit.context().config;
         let number = |value: usize| u32::try_from(value).unwrap_or(u32::MAX);
         let Login { workspace, user, .. } = &self.login;
@@ -417,6 +429,7 @@ impl Session {
             };
             following.extend(rewind.rewound.iter().filter(is_missing).cloned());
         }
+
         let welcome = Welcome {
             workspace: workspace.to_string(),
             user: user.to_string(),
@@ -437,6 +450,7 @@ impl Session {
             rewound: rewind.rewound,
             region_urls: self.context().placement.region_urls("connect"),
         };
+
         self.out.push(native::server_frame(re, Say::Welcome(welcome), self.form));
         self.out.extend(skips);
     }

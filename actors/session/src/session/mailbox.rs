@@ -74,9 +74,10 @@ impl Queue {
             if self.lagging || !self.has_room(capacity) {
                 return self.lag();
             }
-            self.mail.push(match is_traced && count as usize == events.len() {
-                true => ToSession::LastEvent(count, event.clone()),
-                false => ToSession::Event(event.clone()),
+            self.mail.push(if is_traced && count as usize == events.len() {
+                ToSession::LastEvent(count, event.clone())
+            } else {
+                ToSession::Event(event.clone())
             });
         }
     }

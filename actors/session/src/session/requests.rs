@@ -85,11 +85,13 @@ impl Session {
             Incoming::Pong => return,
             Incoming::Text(bytes) | Incoming::Binary(bytes) => bytes,
         };
+
         self.pings.heard_data();
         if let Err(retry_after_ms) = self.rate.take(self.context().host.monotonic()) {
             metrics::counter!("waggle_session_rate_limited_total").increment(1);
             return self.refuse_bytes(&bytes, &Refusal::Busy { retry_after_ms });
         }
+
         match self.form {
             WireForm::Rtm => self.rtm(&bytes),
             form => match frame::decode_client(&bytes, form) {
@@ -157,6 +159,7 @@ impl Session {
             // The mailbox is full because the client reads slowly. Apply backpressure to its commands too.
             return self.refuse_pending(re, &log, text, Refusal::Busy { retry_after_ms: 500 });
         };
+
         let command = self.context().router.keyed(self.keyed_for_journal(command));
         if self.form == WireForm::Rtm {
             if self.echoes.len() == ECHOES_MAX {
@@ -164,6 +167,7 @@ impl Session {
             }
             self.echoes.push(command.key.clone());
         }
+
         let at_us = self.context().host.now_us();
         if let Some(number) = self.pending.push(PendingCommand { re, log, command, text, at_us, _lease }) {
             self.submit(permit, number);
@@ -270,11 +274,13 @@ impl Session {
         else {
             return self.refuse(re, &Refusal::Named(code::NOT_IN_CHANNEL));
         };
+
         let limit = usize::try_from(limit).unwrap_or(usize::MAX).clamp(1, RANGE_EVENTS_MAX);
         let log = LogId::new(self.login.workspace.clone(), channel);
         let context = self.context().clone();
         let login = self.login.clone();
         let form = self.form;
+
         self.spawn_request(re, "session range", async move {
             match degraded_read::read_range(&context, &login, &log, after, limit).await {
                 Err(refusal) => native::refuse(re, &refusal, form),
@@ -443,6 +449,7 @@ impl Session {
                 None => return self.out.push(refuse(-1, code::THREAD_NOT_FOUND)),
             },
         };
+
         let text = markup::escaped(&markup::linked(&message.text, self.context().config.text_chars_max));
         let content = Content { text: text.clone(), ..rtm::author(&self.login) };
         let verb = Operation::Post {

@@ -50,9 +50,10 @@ impl Session {
     pub(super) async fn rewind(&self, cursors: &mut [Cursor], known: Option<u32>) -> Result<Rewind, Refusal> {
         let router = &self.context().router;
         let known = known.map(ClientGeneration::decode);
-        let mut rewind = match router.has_homes() {
-            true => Box::pin(self.check_cursors(cursors, known.map(|known| known.workspace))).await?,
-            false => Rewind::default(),
+        let mut rewind = if router.has_homes() {
+            Box::pin(self.check_cursors(cursors, known.map(|known| known.workspace))).await?
+        } else {
+            Rewind::default()
         };
         let rollback: Option<Rollback> = router.extensions().get();
         rewind.generation = ClientGeneration::new(rollback, rewind.generation).encode();
@@ -115,6 +116,7 @@ impl Session {
                     rewind.uncertain.insert(cursor.channel.clone());
                 }
             }
+
             if seq < cursor.seq {
                 cursor.seq = seq;
                 rewind.rewound.retain(|earlier| earlier.channel != cursor.channel);
@@ -134,12 +136,14 @@ impl Session {
                 "the client has seen a later generation of the workspace than this region".into(),
             ));
         }
+
         let mut rewind = Rewind { generation, ..Rewind::default() };
         let failover = replication.record(workspace).await?.and_then(|record| record.last_failover);
         let Some((began, at_us)) = failover.filter(|(began, _)| known < Some(*began) && !cursors.is_empty())
         else {
             return Ok(rewind);
         };
+
         let is_recent = self.is_recent(at_us);
         let mut readable = self.last_readable().await?;
         let store = &*context.store;
@@ -155,6 +159,7 @@ impl Session {
                     rewind.uncertain.insert(cursor.channel.clone());
                 }
             }
+
             if seq < cursor.seq {
                 cursor.seq = seq;
                 rewind.rewound.push(cursor.clone());

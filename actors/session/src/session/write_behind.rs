@@ -25,7 +25,7 @@ pub(super) const BEHIND_JOURNAL: Refusal = Refusal::Busy { retry_after_ms: 1000 
 impl Session {
     /// Starts to track the workspace's setting, if this node has a journal and the client is native.
     pub(super) fn watch_write_behind(&mut self) {
-        let queues = self.permit.gateway().write_behind().filter(|_| self.form != WireForm::Rtm);
+        let queues = if self.form == WireForm::Rtm { None } else { self.permit.gateway().write_behind() };
         self.write_behind = queues.map(|queues| queues.settings().watch(&self.login.workspace));
     }
 
@@ -45,8 +45,8 @@ impl Session {
 
     /// Returns whether the user's journaled posts to this log must be appended before any further command.
     pub(super) fn is_behind_journal(&self, log: &LogId) -> bool {
-        let queues = self.permit.gateway().write_behind().filter(|_| self.write_behind.is_some());
-        queues.is_some_and(|queues| queues.has_backlog(log, &self.login.user))
+        let queues = self.permit.gateway().write_behind();
+        self.write_behind.is_some() && queues.is_some_and(|queues| queues.has_backlog(log, &self.login.user))
     }
 
     /// Starts the time after which an unanswered command is overdue.

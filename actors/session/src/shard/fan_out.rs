@@ -168,12 +168,14 @@ impl Shard {
     fn serve(&mut self, log: &LogId, limit: usize) -> bool {
         let Some(queue) = self.fan_outs.by_log.get_mut(log) else { return false };
         let Some(FanOut { payload, progress, .. }) = queue.front_mut() else { return false };
+
         // A session that subscribes later starts at the shard's tail, which already includes these events.
         let subscribed =
             || (self.logs.get(log).map(|entry| entry.subscribers.clone()).unwrap_or_default(), 0);
         let (subscribers, served) = progress.get_or_insert_with(subscribed);
         let audience = subscribers.len();
         let end = served.saturating_add(limit).min(subscribers.len());
+
         for (position, number) in subscribers.iter().enumerate().take(end).skip(*served) {
             let Some(session) = self.sessions.get(number) else { continue };
             match &*payload {
@@ -186,6 +188,7 @@ impl Shard {
         if end < audience {
             return true;
         }
+
         let Some(done) = queue.pop_front() else { return false };
         let has_more = !queue.is_empty();
         self.fan_outs.count -= 1;

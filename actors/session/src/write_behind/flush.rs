@@ -60,6 +60,7 @@ async fn send_window(queues: &WriteBehind, queue: &QueueId, window: usize) -> Ro
         }
         return if queues.finish(queue, result) { Round::Progress } else { Round::Done };
     }
+
     let mut after = String::new();
     let mut sent = Vec::new();
     for command in queues.peek(queue, window) {
@@ -68,6 +69,7 @@ async fn send_window(queues: &WriteBehind, queue: &QueueId, window: usize) -> Ro
         context.router.submit(&queue.0, Command { after, ..command.clone() }, Box::new(reply));
         sent.push((command, result));
     }
+
     let mut round = Round::Failed;
     for (command, result) in sent {
         let Some(result) = result.await.ok().filter(is_final) else { break };
@@ -104,6 +106,7 @@ pub(super) async fn tell_sender(
     if with_deleted(&*context.store).workspace(&log.workspace).await?.is_none() {
         return Err(Refusal::Unavailable(NO_WORKSPACE.to_owned()));
     }
+
     let channel = &log.channel;
     tracing::warn!(%channel, %sender, %refusal, "an accepted post was refused; notifying its sender");
     let mut text = match refusal {
@@ -116,6 +119,7 @@ pub(super) async fn tell_sender(
         text.push_str(&content.text);
     }
     let text = markup::escaped(&text.chars().take(context.config.text_chars_max).collect::<String>());
+
     let login = Login::of_bot(&log.workspace, sender, &UserRow::default());
     let own = open_direct(context, &login, &[]).await?.channel;
     let content = Content { text, ..Content::default() };
