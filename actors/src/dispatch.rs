@@ -19,10 +19,12 @@ pub async fn call(context: &Context, request: Request) -> Response {
     let answer = match method {
         None => Err(Failure::named(code::UNKNOWN_METHOD).with("req_method", request.method.as_str())),
         Some(method) => match changes::track(run(context, method, &request, &mut scopes)).await {
+            // The call has already changed something, so its failure must not suggest that it had no effect.
             (Err(failure), true) if failure.is_retryable() => Err(Refusal::Unknown.into()),
             (answer, _) => answer,
         },
     };
+
     let error = answer.as_ref().err().map_or("", |failure| &failure.code);
     let name = method.map_or("unknown", |method| method.name);
     let ok = if error.is_empty() { "true" } else { "false" };
@@ -31,6 +33,7 @@ pub async fn call(context: &Context, request: Request) -> Response {
         metrics::counter!("waggle_api_failures_total").increment(1);
     }
     tracing::debug!(request_id = %request.request_id, method = name, error, "api call");
+
     let mut response = respond(answer, &request.request_id);
     if let Some(method) = method {
         response.headers.push(("X-Accepted-OAuth-Scopes", method.scopes.join(",")));

@@ -285,7 +285,8 @@ impl Node {
         host.timeout(limit, async {
             // The handover announces the departure, so other nodes stop directing clients here. A replaced node has
             // already done that and has no slots to hand over.
-            if let Some(leave) = self.leave.as_ref().filter(|_| !*self.replaced.borrow()) {
+            let is_replaced = *self.replaced.borrow();
+            if !is_replaced && let Some(leave) = &self.leave {
                 leave.hand_over(host).await;
             }
             while self.gateway.sessions() > 0 {

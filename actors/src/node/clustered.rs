@@ -118,12 +118,14 @@ impl ClusterHandles {
         let claims = claims.clone();
         let others = ClusterAccess { rpc: rpc.clone(), gossip: gossip.clone(), view, claims };
         let leave = LeaveHandle { departure: charm.drain_handle(), gossip };
+
         let channels = PeerService::new(peers.clone(), context.router.clone(), relay.clone());
         let roles = Roles::of(&[Role::Gateway, Role::Channels]);
         rpc.register(CHANNELS, roles, Arc::new(channels));
         rpc.register(TICKETS, Roles::of(&[Role::Gateway]), Arc::new(context.tickets.clone()));
         rpc.register(CELL_SERVICE, roles, Arc::new(charm.report_service()));
         BridgeService::register(&rpc, peers.clone(), relay.mailbox.clone());
+
         super::gray::spawn(context, &others);
         host.spawn_critical("charm", charm.run());
         host.spawn_critical("slots changed", handle_slot_changes(context.clone(), relay.mailbox.clone()));
@@ -132,6 +134,7 @@ impl ClusterHandles {
             "unheard owners",
             track_unreachable_owners(context.clone(), me, rpc.clone(), relay.mailbox),
         );
+
         let beat = host.clone();
         let every = Duration::from_millis(context.config.beacon_interval_ms);
         host.spawn_critical("tail beacons of peers", async move {

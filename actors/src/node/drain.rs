@@ -46,19 +46,22 @@ impl Node {
             Order::Undrain { target, .. } => (Some(target.clone()), false),
             Order::Rebalance => (None, false),
         };
-        if let Some(target) = target.as_ref().filter(|_| is_drain) {
+        if is_drain && let Some(target) = &target {
             self.check_gateway_remains(target, &preview)?;
         }
+
         // Plan first, because slots start to move as soon as the order is stored.
         let mut answer = self.planned_moves(&preview, is_drain);
         if let Some(target) = &target {
             self.describe_region_order(target, &preview, &mut answer).await;
         }
+
         let cluster = if is_dry_run {
             preview
         } else {
             self.member_view()?.order(order).await.map_err(order_failed)?
         };
+
         let version = Some((!is_dry_run).then(|| cluster.layout().version()));
         let percent = target.as_ref().map(|target| percent(&cluster, target));
         let drain = Some(DrainState { target: target.as_ref().map(ToString::to_string), percent });
@@ -130,18 +133,21 @@ impl Node {
             Some(target) => cluster.slots_left(target, &table),
             None => cluster.planned_moves(&table).len(),
         };
+
         let version = cluster.layout().version();
         let percent = target.map(|target| percent(&cluster, &target));
         let answer = WorkLeft { version, percent, slots: slots as u64, gateways: None };
         if slots > 0 {
             return Ok(answer);
         }
+
         // Only now ask the gateways, so that a node that does not respond cannot delay the count of slots.
         let linked = &cluster.nodes().lives;
         let stats = self.collect_stats().await;
         let nodes = cluster.cells().into_values().flatten();
         let (reachable, unreachable): (Vec<&NodeId>, Vec<&NodeId>) =
             nodes.partition(|node| linked.contains_key(*node) || **node == self.me.id);
+
         // A node of an earlier release reports no version.
         let is_behind = |node: &&NodeId| {
             stats.get(*node).is_none_or(|(stats, _)| (1..version).contains(&stats.layout_version))

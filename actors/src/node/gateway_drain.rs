@@ -107,9 +107,12 @@ impl GatewayDrain {
         if view.is_drained(&gateway) {
             return Ok(());
         }
+
         let mut others: Vec<NodeId> = rpc.peers().into_keys().collect();
         others.retain(|peer| rpc.roles(peer).has(Role::Gateway));
-        others.extend(self.endpoint.is_open().then(|| me.clone()));
+        if self.endpoint.is_open() {
+            others.push(me.clone());
+        }
         others.retain(|other| {
             let takes_clients = !view.refuses_clients(other) && !view.nodes().leaving.contains(other);
             let is_near = view.regions().region_of(other) == view.regions().region_of(&gateway);
@@ -120,6 +123,7 @@ impl GatewayDrain {
                 "fewer than {REMAINING_MIN} other healthy gateways would remain in its region"
             ));
         }
+
         let limit = self.context.config.gateway_auto_drain_disconnects;
         let order = Order::Drain {
             target: DrainTarget::Node(gateway),

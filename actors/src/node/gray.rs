@@ -73,10 +73,12 @@ fn verdicts(
     let verdict = |(cell, nodes): (&CellId, Vec<&NodeId>)| {
         let reported = nodes.iter().filter(|node| reports.contains_key(**node)).count();
         // A cell keeps its work while half of its members are up.
-        let verdict = match gray.iter().any(|gray| gray.cell == *cell) {
-            true => Verdict::Gray,
-            false if 2 * reported >= nodes.len() => Verdict::Healthy,
-            false => Verdict::Unknown,
+        let verdict = if gray.iter().any(|gray| gray.cell == *cell) {
+            Verdict::Gray
+        } else if 2 * reported >= nodes.len() {
+            Verdict::Healthy
+        } else {
+            Verdict::Unknown
         };
         (cell.clone(), verdict)
     };

@@ -103,6 +103,7 @@ impl Node {
         if report.is_idle() {
             return Names::default();
         }
+
         let store = &self.context.store;
         let channel = async |key: String| {
             let (workspace, channel) = key.split_once('/')?;
@@ -112,11 +113,13 @@ impl Node {
             (!name.is_empty()).then_some((key, name))
         };
         let channels = join_all(report.listed_channels().into_iter().map(channel));
+
         let workspace = async |key: String| {
             let name = store.workspace(&WorkspaceId::parse(&key).ok()?).await.ok()??.name;
             Some((key, name))
         };
         let workspaces = join_all(report.listed_workspaces().into_iter().map(workspace));
+
         let (workspaces, channels, only) =
             join3(workspaces, channels, actors_context::workspaces::only(&self.context)).await;
         Names {

@@ -121,6 +121,7 @@ impl NodeStats {
         };
         let (layout_version, connections_moving) = self.gateway.as_ref().map(moving).unwrap_or_default();
         let last_mail = self.gateway.as_ref().and_then(|gateway| last_mail::result(gateway.context()));
+
         FactsAnswer {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             uptime_ms: u64::try_from(uptime.as_millis()).unwrap_or(u64::MAX),
@@ -206,6 +207,7 @@ impl Node {
             let me = (self.me.id.clone(), Member { identity: view.me.clone(), is_suspected: false });
             view.members.clone().into_iter().chain([me]).collect()
         });
+
         let cluster = match access {
             Some(access) => access.view.cluster(),
             None => {
@@ -216,6 +218,7 @@ impl Node {
                 )
             }
         };
+
         let overview = Overview {
             me: self.me.clone(),
             cell: CellView::clone(cluster.nodes()),

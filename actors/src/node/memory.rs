@@ -12,7 +12,9 @@ const SHORT_INTERVAL: Duration = Duration::from_millis(200);
 /// Starts the checks, if the node has a budget and its machine measures memory.
 pub(super) fn spawn_watch(router: &Router) {
     let host = router.host();
-    if let Some(budget) = host.memory().budget().filter(|_| host.resident_bytes().is_some()) {
+    if let Some(budget) = host.memory().budget()
+        && host.resident_bytes().is_some()
+    {
         host.spawn_critical("memory watch", watch(router.clone(), budget));
     }
 }

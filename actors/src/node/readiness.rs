@@ -180,7 +180,7 @@ impl Node {
     /// Returns the cause, if more nodes of this cluster use another store than use this node's.
     pub fn outnumbered(&self) -> Option<Obstacle> {
         let (others, same) = self.count_by_store();
-        self.other_stores().filter(|_| others > same)
+        if others > same { self.other_stores() } else { None }
     }
 
     fn checks(&self) -> Checks {
@@ -231,13 +231,17 @@ impl Node {
         };
         let cell = self.cell_view().map(|view| view.now());
         let is_storeless = is_database_silent || cell.is_some_and(|cell| cell.storeless.contains_key(me));
+
         let (others, same) = self.count_by_store();
-        if let Some(obstacle) = self.other_stores().filter(|_| others >= same || is_storeless) {
+        if (others >= same || is_storeless)
+            && let Some(obstacle) = self.other_stores()
+        {
             return Some(obstacle);
         }
         if let Some(node) = self.context.store.is_disk_full().then_some(me).or(full_store.as_ref()) {
             return Some(Obstacle { kind: Kind::DiskFull, cause: disk_full_issue(node) });
         }
+
         let storeless = || {
             let effect = "posts to its channels are rejected, and reads from its memory may be stale";
             Obstacle { kind: Kind::StoreUnreachable, cause: format!("{me} cannot reach the store: {effect}") }

@@ -57,16 +57,23 @@ impl Node {
         let rpc = self.cluster.as_ref().map(|access| access.rpc.clone());
         let shared = index.clone().filter(|index| index.is_shared() && !index.is_forwarded());
         // With a shared index, no gateway follows other nodes' logs.
-        rpc.iter().filter(|_| shared.is_none()).for_each(|rpc| router.changes().share(rpc));
+        if shared.is_none()
+            && let Some(rpc) = &rpc
+        {
+            router.changes().share(rpc);
+        }
+
         let own = index.clone().filter(|index| !index.is_forwarded()).zip(router.extensions().get());
         let checked = own.map(|(index, store)| Arc::new(CheckedIndex::new(index, store)));
         let index = checked.clone().map(|checked| checked as Arc<dyn Index>).or(index);
         if let (Some(rpc), Some(index)) = (&rpc, index.as_ref().filter(|index| !index.is_shared())) {
             HomeIndex::serve(rpc, index.clone());
         }
+
         let search = index.map(|index| Search::start(&self.context, index)).unwrap_or_default();
         let control = Control::start(self.me.id.clone(), search.clone(), rpc);
         router.extensions().register(Service::SearchControl, control.clone());
+
         if let Some(index) = shared {
             previous_format::start_removal(&self.context.host, index, control.clone());
         }
@@ -78,7 +85,10 @@ impl Node {
 
     /// Returns the index that a gateway in a remote region uses in place of its own. `None` in the home region.
     pub fn home_index(&self) -> Option<Arc<dyn Index>> {
-        let access = self.cluster.as_ref().filter(|_| self.regions().is_remote(&self.me.id))?;
+        let access = self.cluster.as_ref()?;
+        if !self.regions().is_remote(&self.me.id) {
+            return None;
+        }
         Some(Arc::new(HomeIndex::new(self.me.id.clone(), access.rpc.clone())))
     }
 

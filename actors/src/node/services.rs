@@ -87,6 +87,7 @@ fn new_context(
     let (handles, charm) = in_cluster.unzip();
     let rpc = handles.map(|handles| handles.board.clone());
     let is_url_for_all = handles.is_none_or(|handles| handles.shares_url);
+
     Context {
         feeds: AppsHandle::new(AppDispatchers::new(rpc.clone())),
         tickets: Tickets::new(
@@ -134,6 +135,7 @@ fn start_relay(context: &Context, name: &str) -> (Shards, RelayHandle) {
     let config = &context.config;
     let (relay_sender, relay_mailbox) = mpsc::channel(config.relay_mailbox_max);
     let ping = Duration::from_millis(config.ping_interval_ms);
+
     let shards: Vec<_> = (0..host.shards())
         .map(|number| {
             let (sender, mailbox) = mpsc::channel(SHARD_MAILBOX_MAX);
@@ -150,10 +152,12 @@ fn start_relay(context: &Context, name: &str) -> (Shards, RelayHandle) {
             sender
         })
         .collect();
+
     let relay = Relay::new(host.clone(), context.router.clone(), name, relay_sender, shards.clone());
     let handle = relay.handle();
     let every = Duration::from_millis(config.beacon_interval_ms);
     host.spawn_critical("relay", relay.run(relay_mailbox));
+
     let beat = host.clone();
     let sink = handle.sink.clone();
     host.spawn_critical("tail beacons", async move {

@@ -198,15 +198,18 @@ async fn recover_workspace(
         return Ok(());
     }
     router.timers().request_load(slots);
+
     let rows = load::all_pages(|after| store.conversations(&workspace, after, READ_ROWS_MAX)).await?;
     let mut logs: Vec<LogId> = rows.into_iter().map(|(id, _)| LogId::new(workspace.clone(), id)).collect();
     logs.push(LogId::of_workspace(&workspace));
     logs.retain(|log| router.is_local(Router::slot(log)));
+
     let mut found: Vec<(LogId, Head)> = Vec::new();
     for page in logs.chunks(READ_ROWS_MAX) {
         let heads = store.heads(page.to_vec()).await?;
         found.extend(page.iter().cloned().zip(heads.into_iter().map(Option::unwrap_or_default)));
     }
+
     let mut found = written_by_others(&context, found).await?;
     let last_us = found.iter().map(|(_, head)| head.last_us).max().unwrap_or(0);
     found.retain(|(log, head)| !load::is_settled(log, head) && head.last_us + RECENT_US >= last_us);
@@ -230,6 +233,7 @@ pub(super) async fn recover_lost_slots(
         if relay.send(RelayMessage::Renew(slots.clone())).await.is_err() {
             return;
         }
+
         // The slots of a stopping node end with their supervisor, and have not failed.
         if root.get_status() >= ractor::ActorStatus::Stopping {
             continue;

@@ -99,6 +99,7 @@ async fn fire(gateway: Gateway, log: LogId, _permit: OwnedSemaphorePermit) {
     if is_served.is_err() || Notifier::is_awaited_by(context, &log) {
         return context.router.timers().schedule(&log, [FireTime::After(RETRY_DELAY)], &context.host);
     }
+
     metrics::counter!("waggle_rings_total").increment(1);
     let fired = match deactivation::cancel_forbidden_timers(context, &log).await {
         Ok(()) => context.execute(log.clone(), Command::system("", Operation::Ring)).await,
@@ -106,10 +107,12 @@ async fn fire(gateway: Gateway, log: LogId, _permit: OwnedSemaphorePermit) {
     };
     actors_deletion::timer_fired(context, &log);
     fired.iter().for_each(|done| Notifier::timer_fired(context, &log, done));
+
     let row = context.store.due(&log).await;
     let now = context.router.clock().trusted_us();
     let is_app_started = !row.as_ref().is_ok_and(schedule::has_http_app)
         || AppDispatchers::of(context).start_http_delivery(&gateway, &log).await;
+
     let next = match (fired, row) {
         (_, Err(error @ StoreError::Damaged(_))) => {
             tracing::error!(?log, %error, "failed to read the log's schedule");
@@ -194,7 +197,7 @@ impl Work for Loader {
             for (log, at_us) in rows.iter().filter(|(log, _)| router.is_local(Router::slot(log))) {
                 router.timers().schedule(log, [FireTime::At(*at_us)], host);
             }
-            self.after = rows.into_iter().next_back().map(|(log, _)| log).filter(|_| more);
+            self.after = if more { rows.into_iter().next_back().map(|(log, _)| log) } else { None };
             if self.after.is_none() {
                 return Ok(Next::AsScheduled);
             }

@@ -141,12 +141,14 @@ impl Node {
             return usage(format!("{message:?} is not a valid message reference: {how}"));
         };
         let (workspace, log) = actors_admin::log(&self.context, workspace, &channel).await?;
+
         let (collected, silent) = self.collect_traces(&log, us).await;
         let mut hops: Vec<HopRow> = collected.iter().flat_map(NodeTrace::rows).collect();
         if hops.is_empty() {
             return Err(AdminError::Forgotten(message.to_owned()));
         }
         hops.sort_by_key(|hop| hop.at_us);
+
         let clock = |collected: &NodeTrace| {
             let ClockOffset { ahead_us, uncertainty_us: unsure_us } = collected.clock;
             ClockRow { node: collected.node.to_string(), ahead_us, unsure_us }
@@ -166,6 +168,7 @@ impl Node {
         let mut collected =
             vec![NodeTrace { node: self.me.id.clone(), clock: ClockOffset::default(), answer: own }];
         let Some(others) = &self.cluster else { return (collected, Vec::new()) };
+
         let query = async |node: NodeId| {
             let call = HopsCall { log: Some(log.into()), us };
             let probe = ClockProbe::start(host);
@@ -179,6 +182,7 @@ impl Node {
             let roles = others.rpc.roles(node);
             roles.has(Role::Gateway) || roles.has(Role::Channels)
         };
+
         let mut silent = Vec::new();
         for answer in join_all(others.rpc.peers().into_keys().filter(carries).map(query)).await {
             match answer {
@@ -186,6 +190,7 @@ impl Node {
                 Err(node) => silent.push(node),
             }
         }
+
         // Also list dead or unreachable members, because one of them may have been the owner.
         let members = others.view.now().members.clone();
         let is_collected = |node: &NodeId| collected.iter().any(|collected| collected.node == *node);

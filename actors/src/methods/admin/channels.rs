@@ -83,6 +83,7 @@ pub(crate) async fn search(call: &Call) -> ApiResult {
         };
         given[name] = value.into();
     }
+
     let (rows, next) = list_page(call, &args.page, "channel.list", "channels", given).await?;
     let channels = rows.iter().map(|row| {
         json!({
@@ -147,6 +148,7 @@ pub(crate) async fn set_prefs(call: &Call) -> ApiResult {
     let Ok(Some(Value::Object(prefs))) = args.prefs.read() else {
         return Err(invalid("must be a JSON object"));
     };
+
     let (mut posters, all_reply) = Posters::read(call, args.channel_id.get()?).await?;
     let mut repliers = None;
     for (name, value) in &prefs {
@@ -158,12 +160,14 @@ pub(crate) async fn set_prefs(call: &Call) -> ApiResult {
             _ => return Err(invalid("Waggle has only who_can_post and can_thread")),
         }
     }
+
     let threads = match repliers {
         None => all_reply,
         Some(Posters { mode: EVERYONE, .. }) => true,
         Some(repliers) if repliers == posters => false,
         Some(_) => return Err(invalid("can_thread must be type:ra, or the same as who_can_post")),
     };
+
     let channel = args.channel_id.get()?;
     let Posters { mode, users } = posters;
     change(

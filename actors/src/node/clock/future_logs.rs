@@ -36,17 +36,19 @@ async fn find(
     if from.is_empty() {
         return Ok(Vec::new());
     }
+
     // A slot's minutes never decrease, so these rows also list the logs that were written since the correction.
     let mut listed = BTreeSet::new();
     let mut after = None;
     loop {
         let page = store.changed_logs(&from, after, READ_ROWS_MAX).await?;
-        after = page.rows.last().filter(|_| page.more).cloned();
+        after = if page.more { page.rows.last().cloned() } else { None };
         listed.extend(page.rows.into_iter().map(|(_, log)| log));
         if after.is_none() {
             break;
         }
     }
+
     let mut found = Vec::new();
     for logs in Vec::from_iter(listed).chunks(READ_ROWS_MAX) {
         let heads = store.heads(logs.to_vec()).await?;

@@ -148,6 +148,7 @@ impl Report {
             per_s: per_s(row),
         };
         let call = |row: &Row| CallRate { operation: row.key.clone(), per_s: per_s(row) };
+
         let mut warnings = self.channels.warnings("channel", CHANNEL_ADVICE, |row| {
             let ChannelRate { name, id, workspace, node, .. } = channel(row);
             format!("{name} ({id} in {workspace}, on {node})")
@@ -157,6 +158,7 @@ impl Report {
             let describe = |row: &Row| format!("{} ({})", workspace_name(&row.key), row.key);
             warnings.extend(self.workspaces.warnings("workspace", WORKSPACE_ADVICE, describe));
         }
+
         HotSpots {
             nodes: self.nodes.clone(),
             channels: self.channels.listed().map(channel).collect(),

@@ -159,9 +159,11 @@ impl Node {
                 }
             }
             unfinished.extend(posts.into_iter().map(|post| Unfinished { post, round: 0, hops: Vec::new() }));
+
             self.context.host.sleep(ROUND).await;
             unfinished.iter_mut().for_each(|trace| trace.round += 1);
             Box::pin(self.collect_stages(&mut unfinished)).await;
+
             let is_done =
                 |trace: &mut Unfinished| trace.round >= ROUNDS_MAX || spans::is_complete(&trace.hops);
             let done: Vec<Trace> =

@@ -54,12 +54,14 @@ pub(super) fn build(hops: &[Hop]) -> Vec<Span> {
     if let (Some(asked), Some(answered)) = (first(HopKind::Asked), first(HopKind::Answered)) {
         spans.push(span("post", &asked.node, None, asked.at_us, answered.at_us));
     }
+
     let durable = first(HopKind::Durable);
     if let Some(durable) = durable {
         let ordered = first(HopKind::Ordered).unwrap_or(durable);
         let append = span("append", &durable.node, spans.len().checked_sub(1), ordered.at_us, durable.at_us);
         spans.push(Span { counts: [("gateways", durable.count)].into(), ..append });
     }
+
     let parent = spans.len().checked_sub(1);
     let mut seen = BTreeSet::new();
     let mut arrivals: Vec<&Hop> = of_kind(hops, HopKind::Arrived, None).collect();
@@ -71,6 +73,7 @@ pub(super) fn build(hops: &[Hop]) -> Vec<Span> {
         let handed_us = times(HopKind::Handed).max();
         let pushed_us = times(HopKind::Pushed).max();
         let sessions: u32 = of_kind(hops, HopKind::Handed, Some(node)).map(|hop| hop.count).sum();
+
         let sent_us = durable.map_or(arrived.at_us, |durable| durable.at_us.min(arrived.at_us));
         let whole = span("deliver", node, parent, sent_us, pushed_us.max(handed_us).unwrap_or(arrived.at_us));
         spans.push(Span { counts: [("sessions", sessions)].into(), ..whole });
