@@ -46,13 +46,14 @@ pub fn of_views(views: &[ViewWrite]) -> Erasures<'_> {
 /// Returns the changes that remove all earlier versions of a message, for a log in which its edits did not.
 pub fn of_message(row: &MessageRow) -> Erasures<'_> {
     let needed = needed_seqs(row);
-    row.body_seqs.iter().map(|seq| (*seq, row.content.as_ref().filter(|_| needed.contains(seq)))).collect()
+    let content = |seq: &u64| if needed.contains(seq) { row.content.as_ref() } else { None };
+    row.body_seqs.iter().map(|seq| (*seq, content(seq))).collect()
 }
 
 /// Returns the `body_seqs` of a message with only the events that a replay needs: the post, the last change, and the
 /// edit that marks the message as edited. An author's edit replaces all earlier ones, so that is the first edit listed.
 pub fn needed_seqs(row: &MessageRow) -> Vec<u64> {
-    let edit = row.body_seqs.iter().find(|seq| **seq != row.seq).filter(|_| row.edited_us != 0);
+    let edit = if row.edited_us == 0 { None } else { row.body_seqs.iter().find(|seq| **seq != row.seq) };
     let needed = [edit, row.body_seqs.last()];
     row.body_seqs.iter().map(|seq| if needed.contains(&Some(seq)) { *seq } else { row.seq }).collect()
 }

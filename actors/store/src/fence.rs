@@ -50,6 +50,7 @@ pub fn check_condition<E>(
         let later = head.last_us < first_us(append) || cluster::planted!(TimeGoesBack);
         continues && current && later
     };
+
     Ok(match newest {
         None if append.bucket == 0 && append.tail == 0 => Ok(BucketAction::Opens),
         None => Err(Appended::Refused(None)),

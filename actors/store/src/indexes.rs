@@ -87,7 +87,7 @@ pub async fn scan_tokens(
     let mut found = Vec::new();
     loop {
         let ListPage { rows, more } = store.tokens(after, READ_ROWS_MAX).await?;
-        after = rows.last().filter(|_| more).map(|(hash, _)| hash.clone());
+        after = if more { rows.last().map(|(hash, _)| hash.clone()) } else { None };
         found.extend(rows.into_iter().filter(|(_, row)| row.workspace == workspace.as_str()));
         if after.is_none() || found.len() > rows_max(limit) {
             return Ok(page_of(found, limit));
@@ -107,7 +107,7 @@ pub async fn scan_due(
     let mut next = None;
     loop {
         let ListPage { rows, more } = store.all_due(next, READ_ROWS_MAX).await?;
-        next = rows.last().filter(|_| more).map(|(log, _)| log.clone());
+        next = if more { rows.last().map(|(log, _)| log.clone()) } else { None };
         found.extend(rows);
         if next.is_none() {
             return Ok(due_page(found, &slots, until_us, after.as_ref(), limit));

@@ -45,9 +45,12 @@ impl StoreTransport for StoreLink {
         // The call is queued before this returns, so appends arrive in order.
         let answer = self.rpc.call(&self.node, Priority::Urgent, STORE, call, RESPONSE_TIMEOUT);
         let classify = |answer: Result<Bytes, cluster::transport::rpc::CallError>| {
-            answer.map_err(|error| match error.had_no_effect() {
-                true => TransportError::NotSent(error.to_string()),
-                false => TransportError::Lost(error.to_string()),
+            answer.map_err(|error| {
+                if error.had_no_effect() {
+                    TransportError::NotSent(error.to_string())
+                } else {
+                    TransportError::Lost(error.to_string())
+                }
             })
         };
         answer.map(classify).boxed()
@@ -86,10 +89,11 @@ impl Service for StoreServer {
         self.service.answer(body, may_write)
     }
     fn peer(&self, peer: &NodeId, up: Option<LinkedPeer>) {
-        match up.is_some_and(|linked| linked.roles.has(Role::Channels)) {
-            true => self.writers().insert(peer.clone()),
-            false => self.writers().remove(peer),
-        };
+        if up.is_some_and(|linked| linked.roles.has(Role::Channels)) {
+            self.writers().insert(peer.clone());
+        } else {
+            self.writers().remove(peer);
+        }
     }
     fn notice(&self, from: &NodeId, _: Bytes) {
         tracing::debug!(peer = %from, "the store service ignored a one-way message");

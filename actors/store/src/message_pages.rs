@@ -90,7 +90,7 @@ pub async fn map<T>(
     loop {
         let rows = store.message_page(log, parent_us, range).await?;
         range.limit = range.limit.saturating_sub(rows.len());
-        let last_us = rows.last().filter(|_| range.limit > 0 && is_full(&rows)).map(|row| row.us);
+        let last_us = if range.limit > 0 && is_full(&rows) { rows.last().map(|row| row.us) } else { None };
         kept.extend(rows.into_iter().map(&mut keep));
         match last_us {
             Some(us) if !range.newest_first => range.from_us = us + 1,

@@ -132,6 +132,7 @@ impl RemoteStore {
         ) -> ScanFuture<'a, Answer> {
             scan.map_ok(T::into_answer).boxed()
         }
+
         let limit = usize::from_wire(call.limit)?;
         Ok(match wire::required(call.lookup, "lookup")? {
             Lookup::Workspace(id) => answer(indexes::scan_workspace(self, id.parse()?)),

@@ -63,9 +63,12 @@ impl SystemLog {
 
     /// Returns the family's logs that every workspace may have.
     pub fn logs(self, workspace: &WorkspaceId) -> Vec<LogId> {
-        let parts = |name: &&str| match self.is_split {
-            true => (0..16).map(|digit| self.log(workspace, &format!("{name}{digit:X}"))).collect(),
-            false => vec![self.log(workspace, name)],
+        let parts = |name: &&str| {
+            if self.is_split {
+                (0..16).map(|digit| self.log(workspace, &format!("{name}{digit:X}"))).collect()
+            } else {
+                vec![self.log(workspace, name)]
+            }
         };
         self.names.iter().flat_map(parts).collect()
     }

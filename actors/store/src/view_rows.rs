@@ -87,6 +87,7 @@ pub fn for_each_row<E>(
     use RowChange::{Put, PutMessage, Remove, RemoveAll};
     use RowName::{Id, Item, Only, Reaction, Reply, Time, TokenHash};
     let time = |us: &Micros, bucket: &u32| Time { us: *us, bucket: Some(*bucket) };
+
     match write {
         ViewWrite::Message(row) => apply(View::Message, time(&row.us, &row.bucket), PutMessage(row)),
         ViewWrite::MessageGone { bucket, us } => apply(View::Message, time(us, bucket), Remove),

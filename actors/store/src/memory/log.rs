@@ -31,6 +31,7 @@ impl Logs {
             Ok(fits) => fits,
             Err(outcome) => return outcome,
         };
+
         let at = (append.log.clone(), append.bucket);
         let first = &append.events[0];
         let last = &append.events[append.events.len() - 1];
@@ -41,10 +42,12 @@ impl Logs {
         let bucket = self.directory.entry(at.clone()).or_default();
         bucket.last_seq = last.seq;
         bucket.last_us = last.us;
+
         self.heads.insert(at, fence::next_head(append));
         for event in &append.events {
             self.rows.insert((append.log.clone(), event.seq), event.clone());
         }
+
         fence::minutes(append)
             .into_iter()
             .for_each(|minute| self.mark_active(append.slot, minute, &append.log));

@@ -78,10 +78,12 @@ impl State {
         {
             last.push(Row::View(ViewWrite::Conversation { channel: channel.clone(), row }));
         }
+
         let cursor = cursor.as_deref().map(ExportCursor::parse).transpose()?;
         let Some(cursor) = cursor.or_else(|| ExportCursor::start(&buckets)) else {
             return Ok(Response::Rows(last, None));
         };
+
         let mut rows = self.view_rows(log, &buckets);
         last.push(Row::Buckets(cursor.pin(buckets).ok_or_else(|| replica::export_outdated(log))?));
         for (at, event) in self.logs.rows.range((log.clone(), 0)..=(log.clone(), cursor.head.tail)) {
@@ -91,6 +93,7 @@ impl State {
         for (hash, row) in self.views.tokens.iter().filter(|(_, row)| owns_token(log, row)) {
             rows.insert(format!("token {hash}"), Row::Token(hash.clone(), row.clone()));
         }
+
         let mut chunker = Chunker::default();
         rows.retain(|key, _| key.as_bytes() > cursor.key.as_slice());
         for (key, row) in rows {
@@ -107,6 +110,7 @@ impl State {
         let views = &self.views;
         let mut rows = BTreeMap::new();
         let mut add = |key: String, view| drop(rows.insert(key, Row::View(view)));
+
         for (at, row) in views.messages.iter().filter(|(at, _)| at.0 == *log) {
             add(format!("message {}", at.1), ViewWrite::Message(row.clone()));
         }
@@ -118,6 +122,7 @@ impl State {
             let bucket = buckets.partition_point(|bucket| bucket.first_us <= us).saturating_sub(1) as u32;
             add(format!("reaction {us} {user} {name}"), ViewWrite::Reaction { bucket, us, name, user, seq });
         }
+
         for (user, row) in views.members.get(log).cloned().unwrap_or_default() {
             add(format!("member {user}"), ViewWrite::Member { user, row });
         }
@@ -127,6 +132,7 @@ impl State {
         if let Some((_, row)) = views.due.get(&sort_key(log)) {
             add("due".into(), ViewWrite::Due(row.clone()));
         }
+
         if let ChannelId::User(user) = &log.channel {
             let at = (log.workspace.clone(), user.clone());
             for (channel, row) in views.joined.get(&at).cloned().unwrap_or_default() {
@@ -136,6 +142,7 @@ impl State {
                 add(format!("mark {channel}"), ViewWrite::Mark { channel, row });
             }
         }
+
         if let ChannelId::Workspace(_) = &log.channel {
             for ((_, user), row) in views.users.iter().filter(|(at, _)| at.0 == log.workspace) {
                 add(format!("user {user}"), ViewWrite::User { user: user.clone(), row: row.clone() });
@@ -185,10 +192,12 @@ impl State {
         logs.heads.retain(|at, _| at.0 != *log);
         logs.directory.retain(|at, _| at.0 != *log);
         logs.rows.retain(|at, _| at.0 != *log);
+
         views.retain(log, Micros::MAX);
         views.members.remove(log);
         views.items.retain(|at, _| at.0 != *log);
         views.due.remove(&sort_key(log));
+
         match log.channel.clone() {
             ChannelId::Conversation(channel) => {
                 drop(views.conversations.remove(&(workspace.clone(), channel)))

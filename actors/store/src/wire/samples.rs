@@ -79,6 +79,7 @@ pub fn conversation_views() -> Vec<ViewWrite> {
     let member =
         |id: &str, seq| ViewWrite::Member { user: user(id), row: MemberRow { seq, inviter: "U9".into() } };
     let row = ConversationRow { name: "general".into(), members: 2, ..ConversationRow::default() };
+
     vec![
         ViewWrite::Message(message(10, 0)),
         ViewWrite::Message(message(20, 0)),
@@ -203,6 +204,7 @@ pub fn read(store: &(impl Store + Claims)) -> Vec<CallRecord> {
     let log = log("C1");
     let range = MessageRange { from_us: 16, to_us: 29, newest_first: true, limit: 2 };
     let channels = vec![conversation("C9"), conversation("C1")];
+
     vec![
         record("head", store.head(&log)),
         record("heads", store.heads(vec![crate::wire::samples::log("C9"), log.clone()])),
