@@ -81,5 +81,8 @@ fn unambiguous_host(url: &str) -> Option<Host> {
     // Only some parsers read a backslash as a slash. Once escaped, it is invalid in a host and harmless in a path.
     let escaped = url.replace('\\', "%5C");
     let url = Url::options().syntax_violation_callback(Some(&on_violation)).parse(&escaped).ok()?;
-    Host::parse(url.host_str()?).ok().filter(|_| !is_ambiguous.get())
+    if is_ambiguous.get() {
+        return None;
+    }
+    Host::parse(url.host_str()?).ok()
 }

@@ -105,6 +105,7 @@ impl Dormancy {
             listeners: Default::default(),
             moved: Default::default(),
         }));
+
         let returns = context.returns.clone();
         let rates = context.rates.clone();
         let tickets = context.tickets.clone();
@@ -115,6 +116,7 @@ impl Dormancy {
             rates.forget_workspaces(dormant);
             tickets.forget_expired();
         });
+
         context.router.extensions().register(Service::Dormancy, this.clone());
         this.follow_homes(context);
         if !after.is_zero() {
@@ -134,7 +136,9 @@ impl Dormancy {
                 this.0.host.spawn("moved workspaces", async move {
                     let listeners = shared.listeners.lock();
                     let moved = std::mem::take(&mut *shared.moved.lock());
-                    listeners.iter().filter(|_| !moved.is_empty()).for_each(|listener| listener(&moved));
+                    if !moved.is_empty() {
+                        listeners.iter().for_each(|listener| listener(&moved));
+                    }
                 });
             }
         });

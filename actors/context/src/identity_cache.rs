@@ -203,7 +203,9 @@ impl IdentityCache {
     /// Invalidates a user's entries here, at the owner of the user's log, and at the nodes that the owner lists.
     pub(crate) async fn invalidate(&self, log: &LogId) {
         self.invalidate_holders(log).await;
-        if let Some((owner, _)) = self.owner(log).filter(|_| !self.owns(log)) {
+        if let Some((owner, _)) = self.owner(log)
+            && !self.owns(log)
+        {
             self.ask(&owner, IdentityStep::Changed, log).await;
         }
     }

@@ -98,7 +98,9 @@ impl Context {
     /// Changes to users and tokens must take this path, which invalidates the [`IdentityCache`].
     #[cluster::boxed]
     pub async fn execute(&self, log: LogId, mut command: Command) -> Result<CommandResult, Refusal> {
-        if let Some(once) = self.once.as_ref().filter(|_| command.key.is_empty()) {
+        if command.key.is_empty()
+            && let Some(once) = &self.once
+        {
             command.key = once.key(&log, &command.verb);
         }
         let done = match identity_cache::changed_user(&log, &command.verb).map(Box::new) {

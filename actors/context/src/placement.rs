@@ -123,9 +123,10 @@ impl Placement {
         let in_region =
             || available_gateways(&cluster, slot).filter(|node| regions.region_of(node) == region);
         let key = (workspace.as_str().as_bytes(), user.as_str().as_bytes());
-        let home = match region == regions.home() {
-            true => routes.and_then(|routes| gateway_cell(&cluster, &routes.table().now(), slot).cloned()),
-            false => preferred_gateway(in_region(), key, 1).and_then(|node| cluster.cell_of(node).cloned()),
+        let home = if region == regions.home() {
+            routes.and_then(|routes| gateway_cell(&cluster, &routes.table().now(), slot).cloned())
+        } else {
+            preferred_gateway(in_region(), key, 1).and_then(|node| cluster.cell_of(node).cloned())
         };
         let gateways = in_region().filter(|node| home.is_none() || cluster.cell_of(node) == home.as_ref());
         let gateways = gateways.filter(|node| Some(*node) != excluded);

@@ -93,10 +93,12 @@ impl RateLimiter {
     ) -> Result<(), Failure> {
         let (name, tier) = method.rate_limit();
         self.take(login, name, None, tier.per_minute())?;
-        match channel.filter(|_| name == "chat.postMessage") {
-            Some(channel) => self.post(name, login, channel),
-            None => Ok(()),
+        if name == "chat.postMessage"
+            && let Some(channel) = channel
+        {
+            return self.post(name, login, channel);
         }
+        Ok(())
     }
 
     /// Counts a call from a browser session. Slack's tiers are meant for apps, and a person would exceed them.

@@ -34,7 +34,9 @@ impl<'a> Removals<'a> {
     pub fn run(self, verb: Operation) -> BoxFuture<'a, Result<(), Refusal>> {
         let execute = move |verb| self.context.execute(self.log.clone(), Command::system("", verb));
         Box::pin(async move {
-            if let Some(dated) = after_history(&verb).filter(|_| self.follow_import) {
+            if self.follow_import
+                && let Some(dated) = after_history(&verb)
+            {
                 match execute(dated).await {
                     // An owner of 0.3.0 does not know this form.
                     Err(Refusal::Named(code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE)) => {}

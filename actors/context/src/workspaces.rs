@@ -40,5 +40,5 @@ pub async fn only(context: &Context) -> Result<Option<(WorkspaceId, WorkspaceRow
     if page.rows.len() > FEW_MAX {
         *many_until.lock() = now + MANY_LIFETIME;
     }
-    Ok(page.rows.pop().filter(|_| page.rows.is_empty()))
+    Ok(if page.rows.len() == 1 { page.rows.pop() } else { None })
 }
