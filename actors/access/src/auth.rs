@@ -95,17 +95,20 @@ async fn identify_by_hash(context: &Context, hash: String) -> Result<Identity, R
         return identity(hash, row, Some(user))
             .inspect(|me| Dormancy::of(context).record_use(&me.login.workspace));
     }
+
     let mut row = None;
     let mut found = None;
     if let Some((workspace, user)) = cache.as_ref().and_then(|cache| cache.bearer(&hash)) {
         (row, found) = Box::pin(context.views().identity(&workspace, &user, &hash)).await.map_err(refusal)?;
     }
+    // Rows from the cache of views may already be this old.
     if row.is_some() || found.is_some() {
         read_at = read_at.saturating_sub(STALE_MAX);
     }
     if row.is_none() {
         row = context.store.token(&hash).await.map_err(refusal)?;
     }
+
     let row = row.ok_or(INVALID_AUTH)?;
     check_home(context, &row.workspace).await?;
     let (workspace, user) = bearer(&row)?;
@@ -113,6 +116,7 @@ async fn identify_by_hash(context: &Context, hash: String) -> Result<Identity, R
     if found.is_none() {
         found = context.store.user(&workspace, &user).await.map_err(refusal)?;
     }
+
     let me = identity(hash.clone(), row.clone(), found)?;
     if let Some(cache) = cache {
         cache.offer(hash, Context::user(&workspace, &user), (row, me.user.clone()), read_at);
