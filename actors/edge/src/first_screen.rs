@@ -115,7 +115,7 @@ pub async fn entries(
     joined.retain(|(id, _)| id.as_str() > after);
     let has_more = joined.len() > limit;
     joined.truncate(limit);
-    let next = joined.last().filter(|_| has_more).map(|(id, _)| id.clone());
+    let next = if has_more { joined.last().map(|(id, _)| id.clone()) } else { None };
     Ok((read_entries(context, login, own_tail, joined).await?, next))
 }
 
@@ -190,6 +190,7 @@ async fn entry(
     let Some(conversation) = visibility::allowing(context, login, id, InConversation::Attend).await? else {
         return Ok(None);
     };
+
     let mut members = Vec::new();
     if matches!(conversation.row.kind(), ConversationKind::Im | ConversationKind::Mpim) {
         let listed = store.members(&log, None, DIRECT_MEMBERS_MAX).await?;
@@ -199,10 +200,12 @@ async fn entry(
         Some(mark) => mark,
         None => unread::mark_at_join(&**store, &log, joined_seq).await?,
     };
+
     let mut entry = Entry { conversation, members, head, read, mentions: Vec::new() };
     if entry.unread() == 0 {
         return Ok(Some(entry));
     }
+
     let id = &entry.conversation.id;
     let head = &entry.head;
     let (references, mentions) = own.read(context, login).await?;

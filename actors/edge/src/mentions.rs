@@ -68,7 +68,9 @@ impl Counter<'_> {
                 (None, None) if lookups.next().is_none() => true,
                 (None, None) => self.is_personal(&self.look_up(us).await?).await?,
             };
-            kept.extend(counts.then_some(us));
+            if counts {
+                kept.push(us);
+            }
         }
         kept.reverse();
         Ok(kept)
@@ -81,6 +83,7 @@ impl Counter<'_> {
         if head.broadcast <= mark.broadcast {
             return Ok(mark.broadcast);
         }
+
         let counts =
             |row: &MessageRow| self.is_news(row) && mentions_everyone(row) && !personal.contains(&row.us);
         if !is_partial {
@@ -95,6 +98,7 @@ impl Counter<'_> {
             }
             return Ok(read.max(mark.broadcast));
         }
+
         // Too many messages are unread to read them all. Beyond the page, the first mention that counts ends the check.
         let mut read = mark.broadcast;
         for one in references::broadcasts(self.context, self.log).await? {

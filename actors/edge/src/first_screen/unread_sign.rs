@@ -31,6 +31,7 @@ pub async fn read(context: &Context, login: &Login, known: &str) -> Result<Unrea
     let mut joined = joined(context, login).await?;
     joined.retain(|(id, _)| !prefs.is_muted(id.as_str()));
     let marks: BTreeMap<_, _> = context.store.marks(workspace, user).await?.into_iter().collect();
+
     let mut candidates = Vec::new();
     for chunk in joined.chunks(READ_ROWS_MAX) {
         let logs = chunk.iter().map(|(id, _)| Context::conversation(workspace, id)).collect();
@@ -43,11 +44,13 @@ pub async fn read(context: &Context, login: &Login, known: &str) -> Result<Unrea
             }
         }
     }
+
     // Marks, memberships and settings are in the user's log. While that stays the same, the sum can only grow.
     let version = format!("{user}-{tail}-{}", candidates.iter().map(|(head, ..)| head.tail).sum::<u64>());
     if version == known {
         return Ok(UnreadSign { version, has_unread: None });
     }
+
     candidates.sort_by_key(|(head, ..)| std::cmp::Reverse(head.last_us));
     // The sign counts no mentions, so no event of the user's log is needed.
     let own = OwnLog { tail: 0, contents: OnceCell::new() };
