@@ -59,6 +59,7 @@ pub async fn open(
     let NewConversation { channel, name, kind, members } = plan;
     let name = names::compose(&name);
     let command = |verb| Command { sender: by.cloned(), ..Command::system("", verb) };
+
     let add = Operation::AddConversation {
         channel: channel.clone(),
         name: name.clone(),
@@ -67,11 +68,13 @@ pub async fn open(
     };
     let log = Context::workspace(workspace);
     let added = context.execute(log.clone(), command(add)).await?;
+
     let already = added.event.is_none();
     if already {
         let create = command(Operation::Create { name, kind, members: members.clone() });
         context.execute(Context::conversation(workspace, &channel), create).await?;
     }
+
     run_follow_ups(context, log, added).await?;
     // If the dispatcher created the conversation first, its follow-ups have not run here.
     let is_direct = matches!(kind, ConversationKind::Im | ConversationKind::Mpim);
@@ -106,6 +109,7 @@ pub async fn open_direct(
     if members.len() > DIRECT_MEMBERS_MAX {
         return Err(Refusal::Named(code::TOO_MANY_USERS));
     }
+
     let channel = id::direct(workspace, &members);
     let log = Context::conversation(workspace, &channel);
     let known = context.store.members(&log, None, DIRECT_MEMBERS_MAX + 1).await.map_err(refusal)?.rows;
@@ -118,6 +122,7 @@ pub async fn open_direct(
             Err(Refusal::Named(code::ID_COLLISION))
         };
     }
+
     for user in members.iter().filter(|user| *user != me) {
         check_addable(context, workspace, user).await?;
     }

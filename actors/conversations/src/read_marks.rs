@@ -154,7 +154,9 @@ async fn store_mark(
     let user = Context::user(&login.workspace, &login.user);
     let done = context.execute(user, Command::by(&login.user, verb).keyed(key)).await?;
     // Their clients then read the mark, so it must be durable first.
-    if let Some(receipts) = receipts.filter(|_| !done.retried) {
+    if !done.retried
+        && let Some(receipts) = receipts
+    {
         receipts.announce(authors, us).await;
     }
     Ok(done)
@@ -171,6 +173,7 @@ async fn counts_at(store: &dyn Store, log: &LogId, row: &MessageRow) -> Result<(
             (head.last_us, head.countable, head.broadcast)
         }
     };
+
     let mut range = MessageRange {
         from_us: row.us.saturating_add(1),
         to_us: oldest_us,

@@ -46,6 +46,7 @@ impl Unread {
         if head.countable <= mark.countable {
             return Ok(Self { mark, position, may_have_gaps: true, ..Self::default() });
         }
+
         let range = MessageRange {
             from_us: mark.us + 1,
             to_us: head.last_us,
@@ -60,6 +61,7 @@ impl Unread {
             let event = store.log(log, oldest.seq.saturating_sub(1), 1).await?.events.pop();
             is_partial = event.is_none_or(|event| event.countable > mark.countable);
         }
+
         newest.retain(counts_in_conversation);
         if let Some(own) = position.advance(&newest) {
             mark.us = own.us;
@@ -67,11 +69,13 @@ impl Unread {
             is_partial = false;
             newest.retain(|row| row.us > mark.us);
         }
+
         let may_have_gaps =
             !is_partial || head.tail.saturating_sub(mark.seq) != head.countable - mark.countable;
         let unchecked_before_us = if is_partial && may_have_gaps { oldest_us } else { 0 };
         let posts = newest.iter().filter(|row| can_be_unread(row));
         let (unread, own): (Vec<_>, Vec<_>) = posts.partition(|row| position.is_unread(row));
+
         let read_max = mark.countable.max(head.countable.saturating_sub(unread.len() as u64));
         mark.countable = if is_partial { read_max.min(mark.countable + own.len() as u64) } else { read_max };
         if !is_partial && head.broadcast > mark.broadcast {

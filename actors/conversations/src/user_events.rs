@@ -191,7 +191,10 @@ pub async fn group_rename(
     id: &ConversationId,
     event: &Event,
 ) -> Result<Option<Object>, StoreError> {
-    let Some(Body::Renamed(renamed)) = event.body.as_ref().filter(|_| !event.past) else { return Ok(None) };
+    if event.past {
+        return Ok(None);
+    }
+    let Some(Body::Renamed(renamed)) = &event.body else { return Ok(None) };
     let row = context.store.conversation(&login.workspace, id).await?;
     let private = row.filter(|row| row.kind() == ConversationKind::Private);
     Ok(private.map(|row| rename_frame("group_rename", id, &row, &renamed.name, event)))
