@@ -43,6 +43,7 @@ pub async fn count(
             Count { what: "members", count: members as usize, at_least: false },
         ]);
     }
+
     let page = store.conversations(workspace, None, READ_ROWS_MAX).await?;
     let channels = Vec::from_iter(page.rows.into_iter().map(|(id, _)| id));
     let mut counts = Vec::new();
@@ -56,6 +57,7 @@ pub async fn count(
         counts.push(Count { what: "users", count: 1, at_least: false });
         return Ok(counts);
     }
+
     let people = store.users(workspace, None, READ_ROWS_MAX).await?;
     let users = Vec::from_iter(people.rows.into_iter().map(|(id, _)| id));
     Ok(vec![

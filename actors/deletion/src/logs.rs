@@ -102,6 +102,7 @@ pub(crate) async fn redact(context: &Context, log: &LogId, filter: EventFilter<'
         let Some(last) = page.events.last() else { break };
         after = last.seq;
         end = end.min(page.tail);
+
         for event in &page.events {
             let mut is_selected = filter(event);
             match &event.body {
@@ -110,9 +111,12 @@ pub(crate) async fn redact(context: &Context, log: &LogId, filter: EventFilter<'
                 Some(Body::ItemDropped(dropped)) => is_selected |= items.remove(&dropped.id),
                 _ => {}
             }
-            seqs.extend((is_selected && has_content(event)).then_some(event.seq));
+            if is_selected && has_content(event) {
+                seqs.push(event.seq);
+            }
         }
     }
+
     // The newest go first, because only the event that stores an item leads to its removal.
     for seqs in seqs.rchunks(REDACTIONS_MAX) {
         let command = erase(Erased { seqs: seqs.to_vec(), ..Erased::default() });

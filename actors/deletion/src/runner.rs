@@ -86,9 +86,10 @@ impl Runner {
             }
             return Ok(false);
         }
-        let is_mine = match steps::needs_gateway(&record) {
-            true => self.is_gateway(),
-            false => record.finished_us == 0 && context.router.is_local(Router::slot(&records::log())),
+        let is_mine = if steps::needs_gateway(&record) {
+            self.is_gateway()
+        } else {
+            record.finished_us == 0 && context.router.is_local(Router::slot(&records::log()))
         };
         if is_mine {
             let next = steps::run_next(context, &record).await?;
@@ -101,9 +102,10 @@ impl Runner {
 impl Work for Runner {
     async fn wait_for_work(&mut self) {
         let woken = self.state.has_work.notified();
-        match self.is_gateway() {
-            true => _ = self.context.host.timeout(GATEWAY_INTERVAL, woken).await,
-            false => woken.await,
+        if self.is_gateway() {
+            let _ = self.context.host.timeout(GATEWAY_INTERVAL, woken).await;
+        } else {
+            woken.await;
         }
     }
 

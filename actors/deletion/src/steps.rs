@@ -81,6 +81,7 @@ impl Task<'_> {
         if has_more_parts {
             return Ok(next);
         }
+
         match step {
             Step::Access => {
                 self.end_access().boxed().await?;
@@ -115,6 +116,7 @@ impl Task<'_> {
                 tracing::info!(%workspace, id = record.subject, kind = subject.kind(), "finished a deletion");
             }
         }
+
         Ok(Deletion { step: step.next().map_or("done", Step::name).to_owned(), after: String::new(), ..next })
     }
 
@@ -153,10 +155,10 @@ impl Task<'_> {
         let after = UserId::parse(&next.after).ok();
         let page = self.context.store.users(self.workspace, after, PART_LOGS).await?;
         for (user, _) in &page.rows {
-            match needs_gateway(next) {
-                true if cluster::planted!(ErasureSkipsFiles) => {}
-                true => self.delete_files_of(user).boxed().await?,
-                false => self.erase_in_logs_of(user).boxed().await?,
+            if !needs_gateway(next) {
+                self.erase_in_logs_of(user).boxed().await?;
+            } else if !cluster::planted!(ErasureSkipsFiles) {
+                self.delete_files_of(user).boxed().await?;
             }
             next.after = user.to_string();
             next.visited += 1;
