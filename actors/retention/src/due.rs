@@ -51,9 +51,10 @@ pub fn create_workspace<'a>(
     create: Change<'a>,
 ) -> Change<'a> {
     Box::pin(async move {
-        match has_default(context).await? {
-            true => change_period(context, workspace, create).await,
-            false => create.await,
+        if has_default(context).await? {
+            change_period(context, workspace, create).await
+        } else {
+            create.await
         }
     })
 }

@@ -78,6 +78,7 @@ async fn expire_in(context: &Context, log: &LogId, before_us: Micros) -> PassRes
             oldest_us = oldest_us.min(created_us);
             continue;
         }
+
         if !access::scheduled_for(context, log, &file).await?.is_empty() {
             oldest_us = oldest_us.min(before_us + SHOWN_CHECK_US);
             continue;
@@ -88,6 +89,7 @@ async fn expire_in(context: &Context, log: &LogId, before_us: Micros) -> PassRes
                 continue 'files;
             }
         }
+
         let Some(files) = context.files.store() else { return Ok(created_us) };
         if deletion::delete(context, files, &log.workspace, &file, None).await? {
             metrics::counter!("waggle_retention_deleted_total", "kind" => "file").increment(1);

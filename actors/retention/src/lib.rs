@@ -102,6 +102,7 @@ impl Retention {
         let mut imported = std::mem::take(&mut self.imported);
         let slots: BTreeSet<Slot> = Slot::all().filter(|slot| context.router.is_local(*slot)).collect();
         let now_us = context.router.clock().trusted_us();
+
         let mut visits = Vec::new();
         let mut after = None;
         let mut more = !slots.is_empty();
@@ -116,6 +117,7 @@ impl Retention {
                 visits.push(Visit { context, workspace: log.workspace, imported, failure });
             }
         }
+
         let mut running = stream::iter(visits).map(Visit::run).buffer_unordered(VISITS_MAX).boxed();
         while let Some(Visit { workspace, imported, failure, .. }) = running.next().await {
             self.failure.0 = failure.0.or(self.failure.0.take());

@@ -37,6 +37,7 @@ pub(crate) async fn expire(
     if first_us >= before_us {
         return Ok(first_us);
     }
+
     // An import would lose the parents of its next replies. Wait until it has been still for a whole interval.
     let tail = context.store.head(log).await?.map_or(0, |(_, head)| head.tail);
     let last = context.store.log(log, tail.saturating_sub(1), 1).await?;
@@ -44,6 +45,7 @@ pub(crate) async fn expire(
         imported.insert(log.clone(), tail);
         return Ok(first_us);
     }
+
     let mut oldest_us = first_from(context, log, 0, before_us).await?;
     let mut page = context.store.message_page(log, 0, oldest(0, before_us)).await?;
     while let Some(next_us) = page.last().map(|row| row.us + 1) {
@@ -59,6 +61,7 @@ pub(crate) async fn expire(
         delete(context, log, &page).await?;
         page = context.store.message_page(log, 0, oldest(next_us, before_us)).await?;
     }
+
     // A parent that outlived its deletion because of younger replies has no content. Drop it once they are gone.
     let left = context.store.message_page(log, 0, oldest(0, before_us)).await?;
     let needed = left.iter().find(|row| row.kind() != MessageKind::Tombstone || row.reply_count > 0);
@@ -66,6 +69,7 @@ pub(crate) async fn expire(
     if context.store.retain_views(log, end_us).await? == 0 {
         return Ok(oldest_us);
     }
+
     // The event makes the owner drop its cached history. The next pass looks for further parents.
     let event = Operation::clone(&erase(Erased::default()).verb);
     Removals::begin(context, log).await?.run(event).await?;

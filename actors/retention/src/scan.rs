@@ -72,10 +72,13 @@ pub(crate) async fn run_if_needed(context: &Context) -> PassResult {
         if progress.next_us > context.host.now_us() {
             break;
         }
+
         let page = context.store.workspace_page(progress.after.take(), PAGE_WORKSPACES).await?;
         let checks: Vec<_> = page.rows.iter().map(|(workspace, _)| check(context, workspace)).collect();
         try_join_all(checks).await?;
-        progress.after = page.rows.last().filter(|_| page.more).map(|(workspace, _)| workspace.clone());
+
+        progress.after =
+            if page.more { page.rows.last().map(|(workspace, _)| workspace.clone()) } else { None };
         if progress.after.is_none() {
             let pause_us = REPEATS_US.get(progress.completed);
             progress.next_us = pause_us.map_or(Micros::MAX, |pause_us| context.host.now_us() + pause_us);

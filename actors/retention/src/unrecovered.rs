@@ -165,6 +165,7 @@ pub async fn keep(
     {
         return Ok(None);
     }
+
     let json = serde_json::to_string(&Content { files: Vec::new(), ..content })?;
     let mut rest = json.as_str();
     let mut chunks = Vec::new();
@@ -173,6 +174,7 @@ pub async fn keep(
         chunks.push(chunk);
         rest = later;
     }
+
     // The first part is written last, so a text that has it is complete.
     for (number, chunk) in chunks.iter().enumerate().rev() {
         let part =
@@ -182,6 +184,7 @@ pub async fn keep(
         let keep = items::keep(id, What::FileRecord(record), PutCondition::Either);
         context.router.execute(log(workspace), Command::system("", keep)).boxed().await?;
     }
+
     schedule(context, workspace).await?;
     Ok(until_us)
 }
