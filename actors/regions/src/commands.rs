@@ -175,6 +175,7 @@ impl Standby {
         let region = Region::required(context)?;
         let wish = region.wish(self.region.as_deref(), self.mode.as_deref(), self.remove)?;
         let (id, records) = region.prepare(&self.workspace, wish.standby.as_ref()).await?;
+
         // Only a divergence that was reported before the command is given up.
         let is_diverged = |record: &HomeRecord| record.divergence == Divergence::Found;
         let discards =
@@ -187,6 +188,7 @@ impl Standby {
             }
         };
         let changed = region.update(region.id(), records, &order).await?;
+
         let home = region.home(&id).await?;
         if changed.is_empty() && home.record.home != *region.id() {
             return Err(homed_elsewhere(&id, &home.record.home));
@@ -215,10 +217,11 @@ impl RegionStandby {
         if let Some(peer) = &wanted.standby {
             region.require_reachable(peer).await?;
         }
-        region
-            .set_default_protection(wanted.clone(), default.overridden.filter(|_| !wish.is_explicit()))
-            .await?;
+
+        let overridden = if wish.is_explicit() { None } else { default.overridden };
+        region.set_default_protection(wanted.clone(), overridden).await?;
         actors_context::changes::record();
+
         let mut after = None;
         let mut more = true;
         let mut changed = 0;
@@ -227,15 +230,18 @@ impl RegionStandby {
             let ids: Vec<_> = page.rows.iter().map(|(id, _)| id.clone()).collect();
             after = ids.last().cloned();
             more = page.more;
+
             let mut records = region.records_of(ids).await?;
             // A deleted workspace needs no first standby, but must not keep an old one.
             records.retain(|(id, record)| {
                 record.is_some() || page.rows.iter().any(|(of, row)| of == id && !row.deleted)
             });
+
             region.check_ids(wanted.standby.as_ref(), &records).await?;
             let order = |home: &mut Home| wish.apply(home, wanted.mode);
             changed += region.update(region.id(), records, &order).await?.len();
         }
+
         let mode = wanted.standby.is_some().then_some(wanted.mode);
         Ok(NewDefault { standby: wanted.standby, mode, changed })
     }
@@ -250,12 +256,14 @@ impl Move {
         if Some(&home.record.home) == target.as_ref() {
             return Ok(region.row(&id, home).await?);
         }
+
         let (id, records) = region.prepare(id.as_str(), target.as_ref()).await?;
         let order = |home: &mut Home| home.move_to(target.clone());
         if !self.dry_run {
             region.update(region.id(), records, &order).await?;
             home = region.home(&id).await?;
         }
+
         let mut row = region.row(&id, home.clone()).await?;
         if let Some((standby, to)) =
             home.record.standby.as_ref().zip(target.as_ref()).filter(|(one, to)| one != to)
@@ -264,6 +272,7 @@ impl Move {
                 format!("{standby} cannot take over during a move to {to}, and gets a new copy afterwards");
             row.warnings.push(warning);
         }
+
         if self.dry_run {
             order(&mut home);
             row.steps = Some(home.describe_all());

@@ -57,6 +57,7 @@ impl Work for Sender {
             self.applied.clear();
             return Ok(Next::AsScheduled);
         }
+
         let mut after = None;
         let mut unreachable = BTreeSet::new();
         let mut result = Ok(Next::AsScheduled);
@@ -64,6 +65,7 @@ impl Work for Sender {
             let page = notices::list(context, after).await?;
             let Some((last, _)) = page.last() else { return result };
             after = Some(last.clone());
+
             for (id, notice) in page {
                 let applied = self.applied.entry(id.clone()).or_default();
                 for peer in &(replication.peers() - &*applied) - &unreachable {
@@ -78,6 +80,7 @@ impl Work for Sender {
                         }
                     }
                 }
+
                 if replication.peers().is_subset(applied) {
                     self.applied.remove(&id);
                     notices::remove(context, id).await?;

@@ -144,7 +144,7 @@ pub async fn remove(context: &Context, workspace: &WorkspaceId) -> Result<()> {
 pub async fn resume(context: &Context, workspace: &WorkspaceId) -> Result<()> {
     let Some(storage) = context.router.extensions().get::<Storage>() else { return Ok(()) };
     let record = storage.replication.fresh_record(workspace).await?;
-    let failover = record.and_then(|record| record.last_failover.filter(|_| record.failed_over));
+    let failover = record.filter(|record| record.failed_over).and_then(|record| record.last_failover);
     let since_us = failover.map_or(context.host.now_us(), |(_, us)| us).saturating_sub(RECENT_US);
     Ok(actors_files::resume(context, &*storage.blobs, workspace, since_us).await?)
 }
@@ -178,7 +178,8 @@ fn folder_of(name: &str) -> Option<&str> {
 /// Validates a folder's name, and returns its workspace.
 fn workspace_of(folder: &str) -> Result<WorkspaceId> {
     let is_plain = folder.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
-    let (workspace, _) =
-        folder.split_once('-').filter(|_| is_plain).ok_or("the name of a folder of files is invalid")?;
-    Ok(WorkspaceId::parse(workspace)?)
+    match folder.split_once('-') {
+        Some((workspace, _)) if is_plain => Ok(WorkspaceId::parse(workspace)?),
+        _ => Err("the name of a folder of files is invalid".into()),
+    }
 }

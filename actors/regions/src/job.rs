@@ -117,6 +117,7 @@ impl Runner {
             }
         }
         due.sort();
+
         for (_, id) in due.into_iter().take(RUNNING_MAX - self.running.len()) {
             self.queue.remove(&id);
             self.running.insert(id.clone());

@@ -24,21 +24,28 @@ pub async fn page(
     let mut logs = Vec::new();
     // A page has room for this many conversations, and as many users with two logs each.
     let limit = (PAGE_LOGS - last.len()) / 3;
+
     let after_user = cursor.strip_prefix(USERS).and_then(|user| UserId::parse(user).ok());
     if after_user.is_none() {
         let page = store.conversations(workspace, ConversationId::parse(cursor).ok(), limit).await?;
         logs.extend(page.rows.iter().map(|(channel, _)| LogId::of_conversation(workspace, channel)));
-        if let Some((channel, _)) = page.rows.last().filter(|_| page.more) {
+        if page.more
+            && let Some((channel, _)) = page.rows.last()
+        {
             return Ok((logs, Some(channel.to_string())));
         }
     }
+
     let page = store.users(workspace, after_user, limit).await?;
     for (user, _) in &page.rows {
         logs.extend([LogId::of_user(workspace, user), actors_notifications::user_log(workspace, user)]);
     }
-    if let Some((user, _)) = page.rows.last().filter(|_| page.more) {
+    if page.more
+        && let Some((user, _)) = page.rows.last()
+    {
         return Ok((logs, Some(format!("{USERS}{user}"))));
     }
+
     logs.extend(last);
     Ok((logs, None))
 }

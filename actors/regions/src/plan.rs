@@ -165,10 +165,12 @@ impl Home {
             is_named && ids.peers.get(peer).is_some_and(|id| self.record.stores.get(peer) != Some(id))
         });
         let is_own_changed = !self.record.is_for_store(&home, ids.own);
+
         if (is_own_changed || is_peer_changed) && self.plan.remove_from.is_some() {
             self.record.standby = self.plan.remove_from.take();
             self.plan.wanted = Some(before.wanted());
         }
+
         // A recovery needs no comparison, if it has a promoted copy to recover into.
         let is_recovering = self.record.standby.is_some()
             && self.record.stage == Stage::Returning
@@ -178,6 +180,7 @@ impl Home {
         } else if is_own_changed && self.record.divergence != Divergence::Found {
             self.record.divergence = Divergence::Unknown;
         }
+
         if is_peer_changed && self.record.is_ready() {
             self.record.stage = Stage::Following;
         }
@@ -225,6 +228,7 @@ impl Home {
             && record.divergence == Divergence::None;
         let mode = self.wanted().mode;
         let is_discarded = record.divergence == Divergence::Discarded;
+
         Some(match record.stage {
             _ if record.paused && can_hand_over => Step::HandOver,
             _ if record.paused || plan.moving_to.as_ref() == Some(&record.home) => Step::Resume,
@@ -330,11 +334,13 @@ impl Home {
         if is_standby && self.record.stage == Stage::Returning && !is_destroyed {
             return;
         }
+
         self.plan.moving_to.take_if(|to| *to == *lost);
         if self.wanted().standby.as_ref() == Some(lost) {
             self.plan.overridden = self.plan.overridden.or(Some(self.wanted().mode));
             self.want(Protection { standby: (!is_destroyed).then(|| lost.clone()), mode: Mode::Async });
         }
+
         if is_standby {
             self.complete(Step::Resume);
             self.record.mode = Mode::Async;
@@ -344,6 +350,7 @@ impl Home {
                 self.record.divergence = Divergence::Unknown;
             }
         }
+
         if is_standby && is_destroyed {
             self.complete(Step::Detach);
         }

@@ -19,6 +19,7 @@ pub async fn blocked_writes(context: &Context) -> Result<Option<String>, StoreEr
     let mut after = None;
     let mut unreachable = BTreeSet::<RegionId>::new();
     let mut awaited = None;
+
     for limit in PAGES {
         let page = context.store.workspace_page(after, limit).await?;
         for (id, _) in &page.rows {
@@ -35,16 +36,19 @@ pub async fn blocked_writes(context: &Context) -> Result<Option<String>, StoreEr
                 }
                 _ => return Ok(None),
             };
+
             if !unreachable.contains(needed) && region.reaches(needed).await {
                 return Ok(None);
             }
             unreachable.insert(needed.clone());
         }
+
         after = page.rows.last().map(|(id, _)| id.clone());
         if !page.more {
             break;
         }
     }
+
     Ok(awaited.map(|standby| {
         format!(
             "the workspaces of {} wait for their standby {standby}, so posts are refused; if it is lost, run: waggle \

@@ -127,6 +127,7 @@ impl Region {
             if writes.is_empty() {
                 return Ok(changed);
             }
+
             let results = self.replication.replace(writes.clone()).await?;
             let mut lost = Vec::new();
             for ((id, before, _), result) in writes.into_iter().zip(results) {
@@ -135,6 +136,7 @@ impl Region {
                     None => lost.push(id),
                 }
             }
+            // Another change came first, so these are decided again from their current records.
             records = self.records_of(lost).await?;
         }
         Err(StoreError::Unknown("other nodes keep changing the home records".to_owned()))

@@ -121,6 +121,7 @@ impl Driver {
                 if self.check_stores(&home).boxed().await? {
                     continue;
                 }
+
                 let step = match home.next_step() {
                     // An earlier run's confirmation does not count: the target may have been restored from a snapshot
                     // since, and would become the home without the last events. Step back, and confirm again.
@@ -130,7 +131,9 @@ impl Driver {
                 };
                 let result = self.advance(&home, step).boxed().await;
                 has_confirmed = result.is_ok() && (has_confirmed || step == Step::Confirm);
+
                 let Err(error) = result else { continue };
+                // If the record has changed, the failed step may no longer be the next one.
                 if self.region.home(&self.id).await? != home {
                     continue;
                 }
@@ -179,20 +182,24 @@ impl Driver {
         if step == Step::Compare {
             next.record.stores.insert(region.id().clone(), region.replication.store_id().await?);
         }
+
         let done = self.work(home, step).boxed().await?;
         if let Done::Proved(store) = done {
             next.record.stores.extend(home.peer().cloned().zip(store));
         }
         let is_done = !matches!(done, Done::NeedsCopy);
-        match is_done {
-            true => next.complete(step),
-            false => next.record.stage = Stage::Copying,
+        if is_done {
+            next.complete(step);
+        } else {
+            next.record.stage = Stage::Copying;
         }
+
         let write = (id.clone(), Some(home.record.clone()), next.into_record());
         let Some(stored) = region.replication.replace(vec![write]).await?.pop().flatten() else {
             return Ok(());
         };
         tracing::debug!(workspace = %id, ?step, "finished a step between regions");
+
         let is_last = step == Step::HandOver || Home::of(stored).next_step().is_none();
         if let Some(peer) = home.peer().filter(|peer| is_last && !self.unreachable.contains(peer)) {
             // If this fails, the other region reads the record by itself.
@@ -283,6 +290,7 @@ impl Driver {
         let id = &self.id;
         self.agree(peer).await?;
         replication.wait_out_lease().await;
+
         let mut progress = Progress::read(&self.region, id, &home.record).await?;
         let store = match home.record.standby {
             Some(_) => replication.check_standby(id, Vec::new()).await?,
@@ -291,12 +299,14 @@ impl Driver {
         if progress.store != store {
             progress = Progress { record: progress.record, store, ..Progress::default() };
         }
+
         // The calls above may have been the first contact since this region started. If the peer remembered a later
         // state of this store, the store is an older snapshot and now has a new id. The passes would treat its logs as
         // complete, although the peer may have the only copy of their last events. The next run compares them first.
         if home.clone().check_stores(&replication.store_ids().await?) {
             return Err("the store of a region has changed".into());
         }
+
         let mut stored_at = context.host.monotonic();
         while let Some(pass) = passes.get(progress.pass) {
             if replication.record(id).await?.as_deref() != Some(&home.record) {

@@ -185,9 +185,11 @@ impl Watch {
         if grants.is_empty() {
             return Ok(());
         }
+
         // A region that cannot use a grant must leave it to the other one.
         self.region.context.host.timeout(PROBE_TIMEOUT, self.region.check_writable().boxed()).await??;
         let claimed = grants.claim(&self.region, &self.peer, false).boxed().await;
+
         let is_due = |it: &Home| is_eligible(it) && grants.covers(it);
         let records = self.select(home, usize::MAX, &is_due);
         if !records.is_empty() {
@@ -209,6 +211,7 @@ impl Watch {
             let why = "since it started, so its store may be a snapshot; an operator must decide";
             return Err(format!("{own} has not heard from {} {why}", self.peer).into());
         }
+
         let store = replication.store_id().await?;
         let is_sound = |home: &Home| home.record.is_for_store(own, store);
         let is_blocked = |home: &Home| {
@@ -221,6 +224,7 @@ impl Watch {
         if !self.detector.is_down() {
             return suspended;
         }
+
         let loss_max = replication.witness_settings().async_loss_max;
         let is_recent =
             |until_us| Duration::from_micros(context.host.now_us().abs_diff(until_us)) <= loss_max;
@@ -236,7 +240,7 @@ impl Watch {
 
     /// Writes the open term into the records that want one, and removes the terms of the others.
     async fn write_terms(&self, open: Option<Term>, is_steady: bool) -> Result<(), StoreError> {
-        let wanted = |home: &Home| open.filter(|_| self.region.wants_term(home));
+        let wanted = |home: &Home| if self.region.wants_term(home) { open } else { None };
         let is_due = |home: &Home| {
             // A new record makes a copy or a recovery start again.
             let is_busy = !home.is_shipped() && home.plan.term.is_some();
@@ -288,12 +292,14 @@ impl Watch {
         if records.is_empty() {
             return Ok(());
         }
+
         if self.detector.steady_for() < replication.witness_settings().period * RESUME_PERIODS_MAX {
             let lag = context.host.timeout(PROBE_TIMEOUT, replication.lag(&self.peer).boxed()).await??;
             if lag.is_none_or(|lag| lag > RESUME_LAG_MAX) {
                 return Ok(());
             }
         }
+
         self.announce(Decision::Resume, records.len()).boxed().await;
         let resume = |home: &mut Home| {
             if is_due(home) {
@@ -307,7 +313,7 @@ impl Watch {
     async fn prepare(&mut self, theirs: &[u8], open: Result<Term, StoreError>) -> Result<(), JobError> {
         let own = self.region.witness_name(&self.peer).to_owned();
         let is_agreed = !own.is_empty() && own.as_bytes() == theirs;
-        let term = open.as_ref().ok().copied().filter(|_| is_agreed);
+        let term = if is_agreed { open.as_ref().ok().copied() } else { None };
         let is_steady = self.detector.steady_for() >= self.region.replication.witness_settings().period;
         // A witness that does not answer may still know the present terms.
         if term.is_some() || !is_agreed {
@@ -327,10 +333,13 @@ impl Watch {
     }
 
     fn record_unprotected(&self, open: Option<Term>) {
-        let unprotected = self.homes.values().filter(|home| match home.record.home == self.peer {
-            // The home cannot tell whether its standby reaches the witness.
-            true => open.is_none(),
-            false => self.region.wants_term(home) && !home.is_protected(open),
+        let unprotected = self.homes.values().filter(|home| {
+            if home.record.home == self.peer {
+                // The home cannot tell whether its standby reaches the witness.
+                open.is_none()
+            } else {
+                self.region.wants_term(home) && !home.is_protected(open)
+            }
         });
         metrics::gauge!("waggle_witness_unprotected_workspaces", "peer" => self.peer.to_string())
             .set(unprotected.count() as f64);

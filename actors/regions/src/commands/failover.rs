@@ -161,8 +161,11 @@ impl Failover {
         context: &Context,
         survey: &Survey,
     ) -> Result<BTreeSet<WorkspaceId>, StoreError> {
+        if !self.incomplete {
+            return Ok(BTreeSet::new());
+        }
         let mut accepted = BTreeSet::new();
-        for id in survey.candidates.keys().filter(|_| self.incomplete) {
+        for id in survey.candidates.keys() {
             accepted.extend(context.store.workspace(id).await?.map(|_| id.clone()));
         }
         Ok(accepted)
@@ -182,6 +185,7 @@ impl Failover {
         let own = region.id();
         let mut grants = Grants::needed_by(candidates.iter().map(|(_, home)| home));
         require_consent(grants.claim(region, lost, self.dry_run).await, lost, self.ignore_witness)?;
+
         if !self.dry_run {
             let records = candidates.drain(..).map(|(id, home)| (id, Some(home.record))).collect();
             let promote = |home: &mut Home| {
@@ -206,11 +210,13 @@ impl Failover {
             ));
         }
         let lost = region.peer(&self.from)?;
+
         let survey = self.survey(&region, &lost).await?;
         let mut warnings = survey.advice(own, &lost);
         if let Err(error) = Box::pin(files::check_storage(context)).await {
             warnings.push(format!("the file storage could not be checked: {error}"));
         }
+
         let store = region.replication.store_id().await?;
         let accepted = self.accepted(context, &survey).await?;
         let is_proved = |home: &Home| home.record.is_ready() && home.record.is_for_store(own, store);
@@ -221,6 +227,7 @@ impl Failover {
         for (id, _) in &promoted {
             left.remove(id);
         }
+
         let complete_until_us = region.replication.complete_until(&lost).await?;
         let lag_ms =
             complete_until_us.map(|until| context.host.now_us().saturating_sub(until).div_ceil(1000));
@@ -238,9 +245,13 @@ impl Failover {
         if self.dry_run && region.reaches(&lost).await {
             warnings.push(format!("{lost} still answers. `waggle admin workspace move` loses nothing"));
         }
+
         let loss_ms = |home: &Home| {
+            if !is_proved(home) {
+                return None;
+            }
             let is_current = has_heard && (home.plan.term.is_none() || grants.covers(home));
-            if is_current && home.is_lossless() { Some(0) } else { lag_ms }.filter(|_| is_proved(home))
+            if is_current && home.is_lossless() { Some(0) } else { lag_ms }
         };
         let dry_run = self.dry_run;
         let not_ready = left.len();
@@ -269,7 +280,7 @@ async fn loss_rows(
                 mode: Some(home.wanted().mode),
                 outcome: if is_promoted { "promoted" } else { "not_ready" }.to_owned(),
                 generation: home.record.generation + u32::from(is_promoted),
-                loss_ms_max: loss_ms(home).filter(|_| is_promoted),
+                loss_ms_max: if is_promoted { loss_ms(home) } else { None },
             });
         }
     }
@@ -290,12 +301,14 @@ impl Override {
         if region.reaches(&lost).await {
             return usage(format!("nothing was changed, because the region {lost} answers"));
         }
+
         let mut homes = Vec::new();
         region.scan(&mut |id, home| homes.push((id, home))).await?;
         let needs_grant = |Home { record, plan }: &Home| {
             let is_shared = record.home == *region.id() && record.standby.as_ref() == Some(&lost);
             is_shared && !plan.is_suspended && (plan.term.is_some() || plan.is_term_unshared)
         };
+
         if homes.iter().any(|(_, home)| needs_grant(home) && home.plan.is_term_unshared) {
             let why = format!("{lost} was lost during a change of the witness's term");
             require_consent(Err(why), &lost, self.ignore_witness)?;
@@ -303,6 +316,7 @@ impl Override {
         let mut grants =
             Grants::needed_by(homes.iter().map(|(_, home)| home).filter(|home| needs_grant(home)));
         require_consent(grants.claim(&region, &lost, false).await, &lost, self.ignore_witness)?;
+
         let records: Records = homes.into_iter().map(|(id, home)| (id, Some(home.record))).collect();
         actors_context::changes::record();
         let default = region.default_protection().await?;
@@ -311,6 +325,7 @@ impl Override {
             let overridden = default.overridden.or(Some(default.wanted.mode));
             region.set_default_protection(Protection { standby, mode: Mode::Async }, overridden).await?;
         }
+
         // A workspace that has only waited to hear from the standby is served again without a new record.
         let mut changed = BTreeSet::new();
         for (id, _) in records.iter().filter(|(_, record)| {
@@ -320,6 +335,7 @@ impl Override {
                 changed.insert(id.clone());
             }
         }
+
         let store = region.replication.store_id().await?;
         let change = |home: &mut Home| {
             if needs_grant(home) {

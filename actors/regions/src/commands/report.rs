@@ -124,6 +124,7 @@ impl Reader<'_> {
         };
         let sender = self.name(&entry.sender).await?;
         let target = self.name(&entry.target).await?;
+
         // A restriction matters whatever has become of its sender.
         let is_erased_text = sender.is_deleted && entry.kept_until_us != 0;
         let is_moot = entry.minor
@@ -131,10 +132,13 @@ impl Reader<'_> {
             || target.is_deleted
             || is_erased_text
             || self.is_resolved(&entry).await?;
-        let mut advice = advice(&entry.reason).filter(|_| !is_moot);
-        if let Some(advice) = advice.as_mut().filter(|_| entry.kept_until_us > self.context.host.now_us()) {
+        let mut advice = if is_moot { None } else { advice(&entry.reason) };
+        if let Some(advice) = &mut advice
+            && entry.kept_until_us > self.context.host.now_us()
+        {
             *advice += &format!(" An owner's export has the text until {}.", date(entry.kept_until_us));
         }
+
         if entry.what.is_empty() {
             entry.what = in_words(&entry);
         }

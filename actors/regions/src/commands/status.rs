@@ -139,11 +139,13 @@ impl Region {
             Some(_) => Some(Progress::read(self, id, record).await?.logs),
             None => None,
         };
+
         // The home may not know yet that this region's store has changed.
         let is_unproved = step.is_none()
             && record.standby.is_some()
             && !record.is_for_store(self.id(), self.replication.store_id().await?);
         let state = if is_unproved { "copying" } else { home.state() };
+
         Ok(HomeRow {
             workspace: id.to_string(),
             name,
@@ -211,7 +213,7 @@ impl List {
         let records = region.records_of(ids).await?;
         let rows: Vec<_> =
             records.iter().map(|(id, record)| region.row(id, region.decode(record.clone()))).collect();
-        let next = records.last().filter(|_| page.more).map(|(last, _)| last.to_string());
+        let next = if page.more { records.last().map(|(last, _)| last.to_string()) } else { None };
         Ok(Homes { workspaces: try_join_all(rows).await?, next })
     }
 }

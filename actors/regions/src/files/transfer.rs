@@ -84,9 +84,10 @@ impl Storage {
 
     async fn check_reader(&self, from: &RegionId, workspace: WorkspaceId) -> Result<()> {
         let record = self.replication.record(&workspace).await?;
-        match record.is_some_and(|record| has_copy(&record, from)) {
-            true => Ok(()),
-            false => Err(format!("region {from} is neither the home nor the standby of {workspace}").into()),
+        if record.is_some_and(|record| has_copy(&record, from)) {
+            Ok(())
+        } else {
+            Err(format!("region {from} is neither the home nor the standby of {workspace}").into())
         }
     }
 
@@ -105,8 +106,9 @@ impl Storage {
                 Ok(serde_json::to_vec(&self.names(&folders).await?)?)
             }
             Query::Piece { name, offset } => {
-                let folder = folder_of(&name).filter(|_| is_blob_name(&name)).unwrap_or_default();
+                let folder = if is_blob_name(&name) { folder_of(&name).unwrap_or_default() } else { "" };
                 self.check_reader(&from, workspace_of(folder)?).await?;
+
                 let Some(size) = self.blobs.read(&name, Some(0..0)).await?.map(|blob| blob.size) else {
                     return Ok(Vec::new());
                 };
@@ -189,12 +191,12 @@ impl Storage {
     async fn receive(self, home: RegionId, request: Bytes) -> Result<Vec<u8>> {
         let (folder, may_start): (String, bool) = serde_json::from_slice(&request)?;
         self.check_standby(&home, &folder).await?;
-        let progress = match may_start {
-            true => self.start_mirror(home, folder).await?,
-            false if self.differing(&home, std::slice::from_ref(&folder)).await?.is_empty() => {
-                Progress::Equal
-            }
-            false => Progress::Running,
+        let progress = if may_start {
+            self.start_mirror(home, folder).await?
+        } else if self.differing(&home, std::slice::from_ref(&folder)).await?.is_empty() {
+            Progress::Equal
+        } else {
+            Progress::Running
         };
         Ok(serde_json::to_vec(&progress)?)
     }
@@ -221,9 +223,10 @@ impl Storage {
     async fn check_standby(&self, home: &RegionId, folder: &str) -> Result<()> {
         let record = self.replication.fresh_record(&workspace_of(folder)?).await?;
         let record = record.filter(|record| record.home == *home && record.stage != Stage::Returning);
-        match record.is_some_and(|record| record.standby.as_ref() == Some(self.replication.region())) {
-            true => Ok(()),
-            false => Err(format!("this region is not the standby of {home} for {folder}").into()),
+        if record.is_some_and(|record| record.standby.as_ref() == Some(self.replication.region())) {
+            Ok(())
+        } else {
+            Err(format!("this region is not the standby of {home} for {folder}").into())
         }
     }
 
@@ -237,6 +240,7 @@ impl Storage {
             if here == there {
                 return Ok(());
             }
+
             // Removing the folder also removes the remains of interrupted transfers.
             let surplus = if there.is_empty() {
                 BTreeSet::from([format!("{FILES_FOLDER}/{folder}")])
@@ -246,6 +250,7 @@ impl Storage {
             for name in surplus {
                 self.blobs.remove(&name).await?;
             }
+
             for name in &there - &here {
                 self.fetch(home, &name).await?;
                 // The workspace's copy may have been removed during the transfer.

@@ -25,12 +25,14 @@ pub(super) fn key_of(event: &Event) -> String {
 /// Appends the last version of an entry.
 pub(super) async fn recover(tail: &Tail<'_>, event: &Event) -> Result<Outcome> {
     let Recovery { context, workspace, .. } = *tail.recovery;
-    let Some(mut entry) = entry_of(event).filter(|_| !tail.is_superseded(event)) else {
+    let Some(mut entry) = entry_of(event) else { return Ok(Outcome::Skipped) };
+    if tail.is_superseded(event) {
         return Ok(Outcome::Skipped);
-    };
+    }
     if context.store.workspace(workspace).await?.is_none() {
         return Ok(Outcome::Reported("deleted"));
     }
+
     // A finished deletion no longer knows the names that it has removed from the other entries.
     if !actors_deletion::list(context, Some(workspace)).await?.is_empty() {
         let kept = ["at_us", "who", "via", "verb", "outcome"];
@@ -40,6 +42,7 @@ pub(super) async fn recover(tail: &Tail<'_>, event: &Event) -> Result<Outcome> {
             .chain([("args", json!({}))])
             .collect();
     }
+
     entry[KEY_FIELD] = tail.derived_key(event).into();
     Appender::shared(context, tail.log.clone()).write(Write::new(entry.to_string())).await?;
     Ok(Outcome::Recovered)

@@ -76,6 +76,7 @@ impl Tail<'_> {
         if self.is_audit() {
             return Ok(audit::recover(self, event).boxed().await?.into());
         }
+
         let lacks_log = self.scanned == 0 && self.log.channel.conversation().is_some();
         Ok(match *action {
             Action::Skip => Outcome::Skipped.into(),
@@ -278,14 +279,17 @@ impl Tail<'_> {
         if self.is_deleted(id).await? {
             return Ok(DELETED);
         }
+
         let channel = ConversationId::parse(id)?;
         let members = self.members(kind, members).await?;
         let sender = self.user(&event.sender).await?.and(UserId::parse(&event.sender).ok());
+
         // Restrictions are recovered first, so a channel that became private is never public here.
         let store = &self.recovery.context.store;
         let private =
             store.item(&self.log, ItemKind::Preference, &privacy::workspace_item_id(&channel)).await?;
         let kind = if private.is_some() { ConversationKind::Private } else { kind };
+
         for attempt in 0..NAMES_MAX {
             let channel = channel.clone();
             let name = candidate(name, attempt);

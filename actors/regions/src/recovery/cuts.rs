@@ -109,6 +109,7 @@ impl Check<'_> {
         let joined = self.context.all_joined(workspace, user).await?;
         let channels = joined.iter().map(|(channel, _)| channel.clone()).collect();
         let members = store.memberships(workspace, user, channels).await?;
+
         for ((channel, row), member) in joined.into_iter().zip(members) {
             match member {
                 Some(_) if !row.left => *self.members.entry(channel.clone()).or_default() += 1,
@@ -161,6 +162,7 @@ impl Check<'_> {
         if seq <= cut {
             return Ok(());
         }
+
         let store = &self.context.store;
         let log = LogId::of_conversation(self.workspace, channel);
         let page = store.log(&log, seq - 1, 1).await?;
@@ -173,6 +175,7 @@ impl Check<'_> {
         if is_current || seq < page.first {
             return Ok(());
         }
+
         let left = |seq: u64| Command::system("", Operation::NoteLeft { channel: channel.clone(), seq });
         self.tell(user, left(0)).await?;
         let Some(member) = store.member(&log, user).await? else { return Ok(()) };
@@ -180,6 +183,7 @@ impl Check<'_> {
         let seq = member.seq.max(cut);
         let joined = Operation::NoteJoined { channel: channel.clone(), seq, kind: row.kind() };
         self.tell(user, Command::system("", joined)).await?;
+
         // The notice of a leave may have arrived between the two commands.
         if store.member(&log, user).await?.is_none() {
             self.tell(user, left(seq + 1)).await?;

@@ -147,6 +147,7 @@ pub(super) fn decide<'a>(log: &LogId, event: &'a Event) -> Decision<'a> {
         body,
     } = event;
     let Some(body) = body else { return major("an event of a newer version", NOT_REPEATABLE) };
+
     let decision = of_body(log, sender, body);
     match decision.action {
         Action::Skip | Action::Create(_) => decision,
@@ -154,10 +155,13 @@ pub(super) fn decide<'a>(log: &LogId, event: &'a Event) -> Decision<'a> {
         | Action::Restrict(_)
         | Action::Add(_)
         | Action::AddConversation { .. }
-        | Action::AddUser { .. } => match past {
-            true => major("part of an import", Action::Report("imported")),
-            false => decision,
-        },
+        | Action::AddUser { .. } => {
+            if *past {
+                major("part of an import", Action::Report("imported"))
+            } else {
+                decision
+            }
+        }
     }
 }
 
@@ -246,7 +250,7 @@ fn live(content: Option<&Content>) -> Option<&Content> {
         omitted_parts: _,
         deferred: _,
     } = content?;
-    content.filter(|_| !redacted)
+    if *redacted { None } else { content }
 }
 
 fn of_post(posted: &v1::Posted) -> Decision<'_> {
@@ -303,8 +307,9 @@ fn of_timer<'a>(log: &LogId, v1::FellDue { id, item, left }: &'a v1::FellDue) ->
 /// The new home repeats a deletion as a whole, and with it the redactions and the release of a name.
 fn of_erasure(log: &LogId, erased: &v1::Erased) -> Decision<'static> {
     let v1::Erased { seqs: _, closed, emptied, channel: _, was_public: _ } = erased;
-    match (*closed || *emptied) && !is_system(log) {
-        true => major("a deletion", Action::Restrict(Restriction::Delete(None))),
-        false => SKIP,
+    if (*closed || *emptied) && !is_system(log) {
+        major("a deletion", Action::Restrict(Restriction::Delete(None)))
+    } else {
+        SKIP
     }
 }

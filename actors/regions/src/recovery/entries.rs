@@ -79,7 +79,7 @@ pub async fn report(
 ) -> Result<(Vec<Entry>, Option<String>), StoreError> {
     let after = after.max(Some(PREFIX.to_owned()));
     let page = context.store.items(&log(workspace), ItemKind::Preference, after, limit).await?;
-    let next = page.rows.last().filter(|_| page.more).map(|(id, _)| id.clone());
+    let next = if page.more { page.rows.last().map(|(id, _)| id.clone()) } else { None };
     let mut entries = Vec::new();
     for (id, item) in page.rows {
         let damaged = |error| StoreError::Damaged(format!("the entry {id} is not valid: {error}"));

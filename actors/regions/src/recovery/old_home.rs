@@ -74,6 +74,7 @@ pub async fn answer(context: &Context, request: &[u8]) -> Result<Vec<u8>> {
             format!("cannot recover {workspace} yet: its old home has not learned of the failover").into()
         );
     }
+
     let store = with_deleted(&*context.store);
     let mut response = Response::default();
     if let Some(cursor) = cursor {

@@ -135,7 +135,10 @@ impl Tail<'_> {
             }
             return Ok(Outcome::Skipped.into());
         }
-        Ok(match left.and_then(|item| item.what.clone()).filter(|_| !self.is_superseded(event)) {
+        if self.is_superseded(event) {
+            return Ok(Outcome::Skipped.into());
+        }
+        Ok(match left.and_then(|item| item.what.clone()) {
             Some(What::Reminder(reminder)) if self.is_deleted(&reminder.channel).await? => DELETED,
             Some(what) => keep(event, id, what, PutCondition::Either),
             None => Outcome::Skipped.into(),
@@ -192,8 +195,11 @@ impl Tail<'_> {
         let mut plan = report("not_repeatable");
         let started = actors_deletion::list(context, Some(workspace)).await?;
         for record in &self.recovery.deletions {
-            let applies = record.subject == id || record.subject == record.workspace;
-            let Some(subject) = Subject::of(record).filter(|_| applies) else { continue };
+            if record.subject != id && record.subject != record.workspace {
+                continue;
+            }
+            let Some(subject) = Subject::of(record) else { continue };
+
             let names = if let Subject::Channel(channel) = &subject {
                 store.conversation(workspace, channel).await?.map(|row| vec![row.name])
             } else if subject == Subject::Workspace {
@@ -202,6 +208,7 @@ impl Tail<'_> {
                 self.user(id).await?.map(|row| vec![row.name, row.email])
             };
             let Some(names) = names else { return Ok(report("no_effect")) };
+
             if !started.iter().any(|other| Subject::of(other).as_ref() == Some(&subject)) {
                 actors_deletion::start(context, workspace, &subject, names).await?;
             }

@@ -63,6 +63,7 @@ impl<'a> Tail<'a> {
             old_times: Default::default(),
             contested: Default::default(),
         };
+
         let mut after = cut;
         while after < end {
             for event in tail.page(&mut after).await? {
@@ -71,8 +72,11 @@ impl<'a> Tail<'a> {
                 let derived = tail.derived_key(&event);
                 // The system stands in for a sender whose account is missing.
                 for (sender, key) in [(sender, &event.key), (sender, &derived), ("", &derived)] {
-                    tail.keys.extend((!key.is_empty()).then(|| (key_hash(sender, key), event.us)));
+                    if !key.is_empty() {
+                        tail.keys.insert(key_hash(sender, key), event.us);
+                    }
                 }
+
                 // These are all repeated, since the posts between them need the membership and an open channel.
                 let is_repeated = matches!(
                     decide(&tail.log, &event).action,
@@ -129,6 +133,7 @@ impl<'a> Tail<'a> {
         if entries::get(context, workspace, &entry.id()).await?.is_some() {
             return Ok(Outcome::Reported(""));
         }
+
         self.catch_up().await?;
         let mut outcome = Outcome::Recovered;
         if !self.new_times.contains_key(&event.us) {
@@ -141,6 +146,7 @@ impl<'a> Tail<'a> {
         if matches!(outcome, Outcome::Recovered) {
             outcome = self.complete(event, &action).boxed().await?;
         }
+
         let mut reason;
         (reason, entry.what, entry.minor) = match outcome {
             Outcome::Recovered | Outcome::Skipped => return Ok(outcome),
@@ -150,6 +156,7 @@ impl<'a> Tail<'a> {
         if !NO_LOSS.contains(&reason) && reason != "content_remains" && self.has_result(event).await? {
             reason = "no_effect";
         }
+
         if let Action::Add(addition) = &action
             && !NO_LOSS.contains(&reason)
         {
@@ -157,6 +164,7 @@ impl<'a> Tail<'a> {
             // The edited message is gone, or has an entry of its own.
             entry.minor |= entry.kept_until_us == 0 && matches!(addition, Addition::Edit(..));
         }
+
         entry.minor |= self.starts_session(event);
         entry.store(context, workspace, reason).await?;
         Ok(Outcome::Reported(reason))
@@ -196,6 +204,7 @@ impl<'a> Tail<'a> {
             | Addition::Pin(_)
             | Addition::Keep(..) => return Ok(None),
         };
+
         let source = Source::new(kind, &self.owner(), &event.sender, us);
         unrecovered::keep(context, workspace, source, thread_us, content).await
     }
@@ -323,6 +332,7 @@ async fn bounds(recovery: &Recovery<'_>, log: &LogId) -> Result<(u64, u64)> {
     let Recovery { context, workspace, lost, .. } = *recovery;
     let (_, end) = recovery.old.events(log, 0, 1).await?;
     let guess = actors_channel::home::cut(&*context.store, log, lost).await?;
+
     let mut shared = 0;
     let mut differs = end + 1;
     let mut is_compared = true;
@@ -342,6 +352,7 @@ async fn bounds(recovery: &Recovery<'_>, log: &LogId) -> Result<(u64, u64)> {
             differs = seq;
         }
     }
+
     let last = end.min(shared + EVENTS_MAX);
     for (applies, seq, reason) in
         [(!is_compared, shared, "log_expired"), (last < end, last + 1, "tail_too_long")]

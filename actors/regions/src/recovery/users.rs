@@ -54,6 +54,7 @@ impl Tail<'_> {
             let what = "a change of an account".to_owned();
             return Ok(Outcome::Lacking { reason: code::USER_NOT_FOUND, what, is_minor: true }.into());
         };
+
         let mut fields = Vec::new();
         let since = credentials_since_us.to_string();
         // A later time means that the new home has deactivated and reactivated the user.
@@ -63,6 +64,7 @@ impl Tail<'_> {
         if *credentials_since_us > row.credentials_since_us {
             fields.push((CREDENTIALS_SINCE, since.as_str()));
         }
+
         if !self.is_role_superseded(event, user) && !self.is_role_contested(user) {
             match Role::from_wire(changed.role()) {
                 Some(role) if role < Role::of(&row) => fields.push((ROLE, role.name())),
@@ -70,6 +72,7 @@ impl Tail<'_> {
                 Some(_) | None => {}
             }
         }
+
         if fields.is_empty() {
             return Ok(self.remainder(event, changed, &row).unwrap_or(Outcome::Reported("no_effect")).into());
         }
@@ -109,9 +112,11 @@ impl Tail<'_> {
             role: _,
             name,
         } = changed;
+
         let is_last = !self.is_superseded(event);
         let is_contested = self.is_contested(event);
         let reason = |otherwise| if is_contested { "conflict" } else { otherwise };
+
         let mut lacking: Vec<(&'static str, String)> = Vec::new();
         match Role::from_wire(changed.role()) {
             _ if self.is_role_superseded(event, user) => {}
@@ -124,6 +129,7 @@ impl Tail<'_> {
             }
             Some(_) | None => {}
         }
+
         // Every reactivation sets this time. Without it, the event only predates a deactivation in the new home.
         let is_reactivation =
             row.deactivated && !deactivated && (!is_contested || *credentials_since_us != 0);
@@ -133,14 +139,18 @@ impl Tail<'_> {
             (is_last && profile.is_some() && *email != row.email, "not_repeatable", "an email address"),
             (!name.is_empty() && *name != row.name, "not_repeatable", "a new handle"),
         ] {
-            lacking.extend(differs.then(|| (reason(why), what.to_owned())));
+            if differs {
+                lacking.push((reason(why), what.to_owned()));
+            }
         }
+
         let is_minor = lacking.is_empty();
         let has_other_profile = (real_name, display_name) != (&row.real_name, &row.display_name)
             || (profile.is_some() && lasting(profile.as_ref()) != lasting(row.profile.as_ref()));
-        lacking.extend(
-            (is_last && has_other_profile).then(|| (reason("not_repeatable"), "a profile".to_owned())),
-        );
+        if is_last && has_other_profile {
+            lacking.push((reason("not_repeatable"), "a profile".to_owned()));
+        }
+
         let (reasons, parts): (Vec<_>, Vec<_>) = lacking.into_iter().unzip();
         Some(Outcome::Lacking { reason: reasons.first().copied()?, what: parts.join(", "), is_minor })
     }

@@ -43,6 +43,7 @@ pub(super) fn of_kept<'a>(log: &LogId, kept: &'a v1::ItemKept) -> Decision<'a> {
     // A redaction leaves no item.
     let Some(ItemRow { creator: _, created_us, updater: _, updated_us: _, what }) = item else { return SKIP };
     let Some(what) = what else { return major("an item of a newer version", NOT_REPEATABLE) };
+
     let keep = |belongs_to| Add(Addition::Keep(id, what, belongs_to));
     match what {
         What::Pin(v1::Pin { target_us }) => minor("a pin", Add(Addition::Pin(*target_us))),
@@ -224,6 +225,7 @@ fn of_credential<'a>(id: &'a str, what: &'a What, credential: &v1::Credential) -
         invitee: _,
         data: _,
     } = credential;
+
     let replace = |must_exist| Restrict(Restriction::ReplaceCredential { id, what, must_exist });
     match id.split(':').next().unwrap_or_default() {
         "password" => major("a password", replace(true)),
@@ -273,6 +275,7 @@ pub(super) fn of_dropped<'a>(log: &LogId, dropped: &'a v1::ItemDropped) -> Decis
     let kind = dropped.kind();
     let remove = |is_final| Restrict(Restriction::Drop { kind, id, is_final });
     let start = id.split(':').next().unwrap_or_default();
+
     match kind {
         // A redaction leaves no id.
         _ if id.is_empty() => SKIP,
