@@ -101,6 +101,7 @@ impl Replication {
         let generation = record.generation;
         let Comparison { mut ticket, has_settled_past, logs, .. } =
             self.compare(&standby, workspace, &record, logs).await?;
+
         let mut exports = Exports::new();
         let mut copied = 0;
         for (log, own, theirs) in logs {
@@ -114,8 +115,11 @@ impl Replication {
                 }
             };
             copied += u64::from(needs_copy && own != theirs);
-            exports.extend(needs_copy.then_some((log, None)));
+            if needs_copy {
+                exports.push_back((log, None));
+            }
         }
+
         while !exports.is_empty() {
             let pages = self.export_pages(&mut exports).await?;
             let request = Request { workspace: workspace.to_string(), generation, ticket, pages };
@@ -271,7 +275,9 @@ impl Replication {
             let rows = replica::encode_rows(rows);
             bytes += rows.len();
             pages.push(Page { log: (&log).into(), is_first, rows });
-            unfinished.extend(next.is_some().then_some((log, next)));
+            if next.is_some() {
+                unfinished.push_back((log, next));
+            }
         }
         unfinished.append(exports);
         *exports = unfinished;

@@ -184,6 +184,7 @@ impl Replication {
                 .push(write.when(move |stored| parse_stored(stored).is_ok_and(|stored| stored == expected)));
             records.push(record);
         }
+
         let written = self.0.directory.table.write(writes).await?;
         self.refresh().await?;
         Ok(records
@@ -210,12 +211,14 @@ impl Replication {
                 }
                 lost = Some(format!("the store lacks its own earlier home records of {workspace}"));
             }
+
             let write = write_of(&WorkspaceId::parse(&workspace).map_err(malformed)?, &record)?;
             writes.push(write.when(move |stored| {
                 parse_stored(stored)
                     .is_ok_and(|stored| stored.is_none_or(|stored| record.is_newer_than(&stored)))
             }));
         }
+
         if let Some(evidence) = lost {
             self.renew_store_id(&evidence).await?;
         }
@@ -319,7 +322,7 @@ impl Replication {
 
     /// Returns the region to which this one ships a workspace's appends.
     pub(crate) fn ships_to<'a>(&self, record: &'a HomeRecord) -> Option<&'a RegionId> {
-        record.follower().filter(|_| record.home == *self.region())
+        if record.home == *self.region() { record.follower() } else { None }
     }
 
     pub(crate) fn standing_by(&self, record: Option<&HomeRecord>) -> Standing {
@@ -348,7 +351,10 @@ impl Replication {
 impl Homes for Replication {
     fn cached(&self, workspace: &WorkspaceId) -> Option<Standing> {
         let cache = self.0.directory.cache.lock();
-        let found = cache.records.peek(workspace).filter(|_| self.0.host.monotonic() < cache.valid_until)?;
+        let found = cache.records.peek(workspace)?;
+        if self.0.host.monotonic() >= cache.valid_until {
+            return None;
+        }
         Some(self.standing_by(found.as_deref()))
     }
 

@@ -80,7 +80,10 @@ impl Replication {
 
 impl Issue {
     fn of(record: &HomeRecord, own: &RegionId, ids: &StoreIds) -> Option<Self> {
-        let standby = record.standby.as_ref().filter(|_| record.is_stored_in(own))?;
+        let standby = record.standby.as_ref()?;
+        if !record.is_stored_in(own) {
+            return None;
+        }
         let is_replaced = |region: &RegionId| {
             let id = if region == own { Some(&ids.own) } else { ids.peers.get(region) };
             id.is_some_and(|id| !record.is_for_store(region, *id))

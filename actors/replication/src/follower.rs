@@ -72,6 +72,7 @@ impl Replication {
         let Shipment { log, generation, previous, appends, pruning } = shipment;
         let log = LogId::try_from(log).map_err(malformed)?;
         let workspace = workspace_of(&log).ok_or_else(|| malformed("the log belongs to no workspace"))?;
+
         let mut position = self.position(&log).await?;
         if previous == Some(position) {
             for append in decode(&log, appends)? {
@@ -88,10 +89,12 @@ impl Replication {
                 self.router().inspect(|router| router.changes().record_copied(&log));
             }
         }
+
         if let Some(pruning) = pruning {
             self.check_following(&workspace, from, generation).await?;
             pruning.apply(&*self.0.store, &log).await?;
         }
+
         // The fence. A failover writes the record and then reads the log, and this wrote the log and now reads the
         // record. Either the new home has the appends, or they are not confirmed.
         self.refresh().await?;
@@ -156,6 +159,7 @@ fn decode(log: &LogId, encoded: Vec<Vec<u8>>) -> Result<Vec<Append>> {
         if next.log != *log || !appends.last().and_then(|last| last.events.last()).is_none_or(follows) {
             return Err(malformed("the appends are not consecutive ones of the shipment's log"));
         }
+
         let is_plain =
             next.views.iter().all(|view| matches!(view, ViewWrite::Message(_) | ViewWrite::Reply(_)));
         let size = if is_plain { bytes.len() } else { usize::MAX };
@@ -163,6 +167,7 @@ fn decode(log: &LogId, encoded: Vec<Vec<u8>>) -> Result<Vec<Append>> {
             let is_alike = (last.bucket, last.epoch) == (next.bucket, next.epoch);
             is_alike && size <= room && last.events.len() + next.events.len() <= APPEND_ROWS_MAX
         });
+
         if let Some(last) = joined {
             last.batch = next.batch;
             last.followed = next.followed;

@@ -103,11 +103,13 @@ impl Replication {
             let page = self.0.prunings.page(after, PAGE).await?;
             after = page.rows.last().map(|(key, _)| key.clone());
             more = page.more;
+
             for (key, value) in page.rows {
                 let (workspace, log) = parse_key(&key).ok_or_else(|| malformed(&key))?;
                 if only.is_some_and(|only| *only != workspace) {
                     return result;
                 }
+
                 let record = self.record(&workspace).await?;
                 if let Some(record) =
                     record.filter(|record| record.home == *self.region() && record.standby.is_some())
@@ -122,6 +124,7 @@ impl Replication {
                         continue;
                     }
                 }
+
                 self.0.prunings.write(vec![Write::new(&key, None).replacing(Some(value))]).await?;
             }
         }

@@ -165,7 +165,7 @@ impl HomeRecord {
 
     /// Returns the region to which appends are shipped.
     pub(crate) fn follower(&self) -> Option<&RegionId> {
-        self.standby.as_ref().filter(|_| matches!(self.stage, Stage::Following | Stage::Ready))
+        if matches!(self.stage, Stage::Following | Stage::Ready) { self.standby.as_ref() } else { None }
     }
 
     pub(crate) fn needs_outbox(&self) -> bool {

@@ -167,6 +167,7 @@ impl Replication {
             Cause::Asked => (None, None),
         };
         let (waiter, outcome) = oneshot::channel();
+
         let mut state = self.0.shipper.state.lock();
         let is_new = !state.logs.contains_key(log);
         if is_new && state.logs.len() >= LOGS_MAX {
@@ -182,6 +183,7 @@ impl Replication {
             next: Round::default(),
             wake: Arc::default(),
         });
+
         progress.record = record.clone();
         let next = &mut progress.next;
         let is_kept = append.is_some_and(|(append, bytes)| next.push(append, bytes, &self.0.shipper.memory));
@@ -191,6 +193,7 @@ impl Replication {
         next.waiters.push(waiter);
         progress.wake.notify_one();
         drop(state);
+
         if is_new {
             self.0.host.spawn_critical("replication of a log", self.clone().run_rounds(log.clone()));
         }
@@ -219,6 +222,7 @@ impl Replication {
         let mut backoff = BACKOFF;
         let (workspace, wake) =
             shipper.with(&log, |progress| (progress.workspace.clone(), progress.wake.clone()));
+
         loop {
             let mut round = shipper.with(&log, |progress| {
                 progress.running_since = progress.next.since;
@@ -226,6 +230,7 @@ impl Replication {
             });
             if round.is_empty() {
                 let is_idle = self.0.host.timeout(IDLE_TIME, wake.notified()).await.is_err();
+                // `ship` may have requested a round since the timeout, so this is checked under its lock.
                 let mut state = shipper.state.lock();
                 if is_idle && state.logs[&log].next.is_empty() {
                     state.logs.remove(&log);
@@ -233,11 +238,13 @@ impl Replication {
                 }
                 continue;
             }
+
             let waiters = take(&mut round.waiters);
             let confirmed = shipper.with(&log, |progress| progress.confirmed);
             let outcome = Box::pin(self.run_round(&workspace, &log, round)).await;
             let is_done = self.end_round(&workspace, &log, &outcome);
             waiters.into_iter().for_each(|waiter| _ = waiter.send(outcome.clone()));
+
             if is_done || shipper.with(&log, |progress| progress.confirmed) != confirmed {
                 backoff = BACKOFF;
             }
@@ -301,6 +308,7 @@ impl Replication {
             Some((_, end)) if !round.reads_head => end,
             _ => self.position(log).await?,
         };
+
         let mut previous = None;
         let mut appends = Vec::new();
         let mut end = goal;
@@ -312,6 +320,7 @@ impl Replication {
             appends = round.appends;
             end = last;
         }
+
         let mut replayed_from = None;
         let mut turn = None;
         loop {
@@ -325,11 +334,13 @@ impl Replication {
             {
                 return Ok(Outcome::NeedsCopy);
             }
+
             shipper.with(log, |progress| progress.confirmed = Some(theirs));
             shipper.state.lock().droppable.insert(log.clone(), theirs.tail);
             if theirs.tail >= goal.tail {
                 return Ok(Outcome::Confirmed(generation));
             }
+
             if turn.is_none() {
                 turn = Some(shipper.replays.acquire().await);
             }

@@ -76,11 +76,13 @@ impl Replication {
             }
             if last.overflows == overflows { last.settled.clone() } else { BTreeMap::new() }
         };
+
         let claim = |slot: Slot| claims[usize::from(slot.number())];
         let own: BTreeSet<Slot> = Slot::all().filter(|slot| claim(*slot) != 0).collect();
         let minute = self.0.host.now_us() / MINUTE_US;
         let mut newest = self.0.store.newest_changes(&own).await?.ok_or_else(replica::unsupported)?;
         newest.retain(|slot, newest| settled.get(slot) != Some(&(claim(*slot), *newest)));
+
         let due: Vec<(Slot, u64)> = newest.into_iter().collect();
         for slots in due.chunks(PAGE) {
             let held = self.sweep_slots(slots).await?;
@@ -90,6 +92,7 @@ impl Replication {
                 }
             }
         }
+
         *self.0.sweep.last.lock() =
             Swept { claims, overflows, next_at: self.0.host.monotonic() + INTERVAL, settled };
         Ok(())
@@ -106,12 +109,14 @@ impl Replication {
             let watermark = stored.and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
             from.insert(slot, watermark.min(newest).saturating_sub(OVERLAP_MINUTES));
         }
+
         let mut after = None;
         let mut more = true;
         while more {
             let page = self.0.store.changed_logs(&from, after, PAGE).await?;
             after = page.rows.last().cloned();
             more = page.more;
+
             // Each log keeps its first minute in the page.
             let logs: BTreeMap<LogId, (Slot, u64)> =
                 page.rows.into_iter().rev().map(|(at, log)| (log, at)).collect();
@@ -124,6 +129,7 @@ impl Replication {
                 }
             }
         }
+
         let mut writes = Vec::new();
         for (slot, newest) in slots {
             let watermark = held.get(slot).unwrap_or(newest).min(newest);

@@ -123,7 +123,9 @@ impl Table {
             let mut changes = Vec::new();
             for (write, stored) in writes.iter().zip(stored) {
                 let is_met = (write.condition)(stored.as_deref());
-                changes.extend((is_met && write.value != stored).then_some(write));
+                if is_met && write.value != stored {
+                    changes.push(write);
+                }
                 holds.push(is_met);
             }
             if !self.has_history && head.tail > 0 && head.tail.is_multiple_of(BUCKET_ROWS) {
@@ -141,6 +143,7 @@ impl Table {
         let mut batch = BatchId([0; 16]);
         self.host.entropy().fill(&mut batch.0);
         let first_us = self.host.now_us().max(head.last_us + 1);
+
         let mut events = Vec::new();
         let mut views = Vec::new();
         for (offset, write) in (0u64..).zip(writes) {
@@ -148,7 +151,7 @@ impl Table {
                 |value| ItemRow { what: Some(What::Preference(Preference { value })), ..ItemRow::default() };
             let id = write.key.clone();
             let row = write.value.clone().map(row);
-            let item = row.as_ref().filter(|_| self.has_history).cloned();
+            let item = if self.has_history { row.clone() } else { None };
             events.push(Event {
                 seq: head.tail + 1 + offset,
                 us: first_us + offset,
@@ -161,6 +164,7 @@ impl Table {
                 None => ViewWrite::ItemGone { kind: ItemKind::Preference, id },
             });
         }
+
         let log = self.log.clone();
         let tail = head.tail;
         // The events have no follow-ups, so the slot's owner leaves the log alone.

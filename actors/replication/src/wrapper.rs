@@ -36,6 +36,7 @@ impl Replication {
         if generation != home::generation(append.epoch) {
             return Err(home::elsewhere());
         }
+
         let mut stored = append.clone();
         if let Some(record) = &record {
             if record.paused {
@@ -48,6 +49,7 @@ impl Replication {
                 stored = Arc::new(replica::with_outbox((*append).clone()));
             }
         }
+
         let outcome = self.0.store.append_shared(stored).await;
         let cause = match &outcome {
             Ok(Appended::Applied | Appended::Already) => Cause::Appended(&append),
@@ -57,7 +59,9 @@ impl Replication {
             }
             Err(_) => return outcome,
         };
+
         let released = self.release(&workspace, &append.log, generation, cause).await;
+        // The append may already be stored in this region, so a failed release leaves its outcome unknown.
         released.map_err(|error| StoreError::Unknown(reason(error))).and(outcome)
     }
 
