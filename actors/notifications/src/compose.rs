@@ -91,6 +91,7 @@ async fn show(
     let Unread { channel, channel_name, row, .. } = unread;
     let language = recipient.language;
     let content = row.content.clone().unwrap_or_default();
+
     let Mentions { mut users, groups, .. } = Mentions::of(&content);
     for id in groups {
         let group = usergroup(context, workspace, &id).await?;
@@ -103,6 +104,7 @@ async fn show(
             names.insert(user.to_string(), found.as_ref().map(name_of).unwrap_or_default());
         }
     }
+
     let mut heading = match names.get(&row.sender) {
         _ if !content.username.is_empty() => one_line(&content.username),
         Some(name) => name.clone(),
@@ -112,6 +114,7 @@ async fn show(
         heading =
             language.fill("{sender} in #{channel}", &[("sender", &heading), ("channel", &one_line(name))]);
     }
+
     let preview = MessageText::of(&content).preview();
     let mut lookups = 0..LINKS_MAX;
     for id in linked_conversations(&preview) {
@@ -123,11 +126,13 @@ async fn show(
             });
         }
     }
+
     let text = match content.files.iter().find(|file| !file.deleted) {
         _ if !preview.is_empty() => plain(&preview, names),
         Some(file) => language.fill("Shared the file {name}", &[("name", &file.name)]),
         None => language.text("Sent an attachment").to_owned(),
     };
+
     let mut path = format!("archives/{channel}/p{}", ts::format(row.us).replace('.', ""));
     if row.thread_us != 0 {
         path = format!("{path}?thread_ts={}&cid={channel}", ts::format(row.thread_us));
@@ -157,6 +162,7 @@ pub(super) async fn push(
         "thread_ts": (newest.row.thread_us != 0).then(|| ts::format(newest.row.thread_us)),
         "call": newest.rings,
     });
+
     // The service worker has these texts only in English.
     let language = recipient.language;
     if language != Language::English {
@@ -181,6 +187,7 @@ pub(super) async fn mail(
     let context = &notifier.0.context;
     let base = context.config.public_url.trim_end_matches('/');
     let omitted = unread.len().saturating_sub(QUOTED_MAX);
+
     let mut names = BTreeMap::new();
     let mut parts = Vec::new();
     let mut heading = String::new();
@@ -199,6 +206,7 @@ pub(super) async fn mail(
         ));
         heading = shown.heading;
     }
+
     let team = one_line(&actors_context::workspaces::row(context, workspace).await?.unwrap_or_default().name);
     let subject = match unread.len() {
         1 => language.fill("New message from {sender}", &[("sender", &heading)]),
@@ -207,6 +215,7 @@ pub(super) async fn mail(
             language.plural(forms, count as u64, &[("sender", &heading)])
         }
     };
+
     let unsubscribe_url =
         format!("{base}/unsubscribe/{}", unsubscribe::link(notifier, workspace, user).await?);
     let footer = language.fill(
@@ -214,6 +223,7 @@ pub(super) async fn mail(
         &[("workspace", &team), ("url", &unsubscribe_url)],
     );
     parts.push(format!("-- \n{footer}\n"));
+
     let keys: Vec<String> =
         unread.iter().map(|message| format!("{}/{}", message.channel, message.row.us)).collect();
     Ok(Mail {

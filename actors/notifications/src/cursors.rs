@@ -151,6 +151,7 @@ impl Cursors {
             .collect();
         let heads = if unknown.is_empty() { Vec::new() } else { self.context.store.heads(unknown).await? };
         let mut heads = heads.into_iter();
+
         let mut directories = BTreeMap::new();
         for (workspace, tail) in workspaces.into_iter().zip(tails) {
             let tail = tail.unwrap_or_else(|| heads.next().flatten().map_or(0, |head| head.tail));

@@ -29,6 +29,7 @@ pub async fn subscribe(
 ) -> Result<(), Refusal> {
     let pusher = Notifier::of(context).and_then(|notifier| notifier.0.settings.pusher.clone());
     let pusher = pusher.ok_or(Refusal::Named(code::PUSH_DISABLED))?;
+
     let decode = |text: &str| BASE64.decode(text.trim_end_matches('=')).map_err(|_| INVALID);
     let public_key = decode(public_key)?;
     let auth = decode(auth)?;
@@ -37,9 +38,11 @@ pub async fn subscribe(
     if endpoint.len() > ENDPOINT_BYTES_MAX || !pusher.is_valid(&device) {
         return Err(INVALID);
     }
+
     let log = logs::of_user(&login.workspace, &login.user);
     let id = logs::short_hash(endpoint);
     logs::put(context, &log, &id, What::PushDevice(device), PutCondition::Either).await?;
+
     let mut devices = list(context, &login.workspace, &login.user).await?;
     devices.sort_by_key(|(_, item)| item.updated_us);
     devices.truncate(devices.len().saturating_sub(DEVICES_MAX));
@@ -47,6 +50,7 @@ pub async fn subscribe(
         logs::remove(context, &log, ItemKind::PushDevice, &id).await?;
         count_removal("limit");
     }
+
     directory::refresh(context, &login.workspace, &login.user).await.map(drop)
 }
 

@@ -79,12 +79,14 @@ impl FactReader {
                 mentioned.extend(group.users.iter().filter_map(|user| UserId::parse(user).ok()));
             }
         }
+
         let views = self.tail.map_or(context.views().uncached(), |tail| context.views().as_of(tail));
         let followers = match self.followers.get(&message.thread_us).cloned() {
             Some(followers) => followers,
             None => Arc::new(threads::followers_in(context, views, &self.log, message.thread_us).await?),
         };
         self.followers.insert(message.thread_us, followers.clone());
+
         let is_in_channel = counts_in_conversation(message);
         Ok(Facts {
             channel: self.channel.clone(),

@@ -163,9 +163,12 @@ impl Notifier {
     /// Derives the key for a purpose from the secret that a workspace carries, or else from the cluster's.
     async fn key(&self, workspace: Option<&WorkspaceId>, purpose: &str) -> Result<[u8; 32], Refusal> {
         let context = &self.0.context;
-        let carried = match workspace.filter(|_| context.router.has_homes()) {
-            Some(workspace) => context.value(&logs::cursors(workspace), SECRET_ITEM_ID).await?,
-            None => None,
+        let carried = if let Some(workspace) = workspace
+            && context.router.has_homes()
+        {
+            context.value(&logs::cursors(workspace), SECRET_ITEM_ID).await?
+        } else {
+            None
         };
         let secret = match &carried {
             Some(secret) => secret,

@@ -106,6 +106,7 @@ impl Prefs {
         let mut prefs = Self { refuses_mail: values[EMAIL] == "none", ..Self::default() };
         let named = |name: &&str| values[*name].as_str().and_then(Language::named);
         prefs.language = language::PREFERENCES.iter().find_map(named).unwrap_or_default();
+
         let all = unquoted(&values[ALL]);
         if !all.is_object() && !all.is_null() {
             prefs.problems.push(format!("{ALL} is not a JSON object, and is ignored"));
@@ -113,6 +114,7 @@ impl Prefs {
         let global = &all["global"];
         prefs.level = prefs.level_of(&global["global_mobile"], &global["global_desktop"]).unwrap_or_default();
         prefs.ignores_threads = unquoted(&global["threads_everything"]) == false;
+
         for (channel, set) in all["channels"].as_object().into_iter().flatten() {
             let level = prefs.level_of(&set["mobile"], &set["desktop"]);
             let is_muted = unquoted(&set["muted"]) == true;
@@ -122,9 +124,11 @@ impl Prefs {
         for channel in list(&values[MUTED]) {
             prefs.channels.entry(channel.to_owned()).or_default().is_muted = true;
         }
+
         for keyword in list(&values[KEYWORDS]).chain(list(&global["global_keywords"])) {
             prefs.add_keyword(keyword);
         }
+
         if unquoted(&values[DND_ENABLED]) == true {
             prefs.quiet_hours = QuietHours::parse(values);
             if prefs.quiet_hours.is_none() {
@@ -134,6 +138,7 @@ impl Prefs {
                 ));
             }
         }
+
         prefs.problems.dedup();
         prefs
     }

@@ -41,6 +41,7 @@ impl<'a> Seen<'a> {
         if !counts_in_conversation(row) {
             return Ok(false);
         }
+
         let stored = || (references.in_conversation(self.user, &log.channel, mark_us), Micros::MAX);
         let (position, to_us) = self.known.entry(log.clone()).or_insert_with(stored);
         if position.read_us() < row.us && row.us < *to_us {

@@ -72,6 +72,7 @@ pub(super) async fn run(notifier: Notifier, log: LogId, id: String, queue: Notif
     let shared = &*notifier.0;
     let medium = medium(&id);
     let Ok(user) = UserId::parse(&queue.user) else { return };
+
     let attempts = if id == MAIL_QUEUE { &shared.mail_attempts } else { &shared.push_attempts };
     let Ok(_waiting) = shared.waiting.try_acquire() else { return count_failure(medium, "busy") };
     let Ok(permit) = shared.context.host.timeout(WAIT_TIMEOUT, attempts.acquire()).await else {
@@ -81,6 +82,7 @@ pub(super) async fn run(notifier: Notifier, log: LogId, id: String, queue: Notif
         // The result could not be recorded. The workspace's home repeats the attempt when the lease ends.
         return;
     }
+
     let mut attempt = Attempt {
         notifier: &notifier,
         context: &shared.context,
@@ -94,6 +96,7 @@ pub(super) async fn run(notifier: Notifier, log: LogId, id: String, queue: Notif
     };
     let result = Box::pin(attempt.make()).await;
     drop(permit);
+
     if let Err(Failed(cause, error)) = &result {
         let workspace = &log.workspace;
         let user = &queue.user;
@@ -104,6 +107,7 @@ pub(super) async fn run(notifier: Notifier, log: LogId, id: String, queue: Notif
     }
     let is_sent = attempt.finished.len() > attempt.dropped.len();
     Box::pin(attempt.record(&log)).await;
+
     // The counters move after the record, so that they describe the stored queue.
     for cause in attempt.dropped {
         count_dropped(medium, cause, 1);
@@ -144,6 +148,7 @@ impl Attempt<'_> {
         let Some(mut row) = row.filter(|row| Actor::of(row).may(InWorkspace::BeNotified).is_ok()) else {
             return Ok(self.drop_rest("no_access"));
         };
+
         let prefs = Prefs::read(context, workspace, &user).await?;
         let destination = match self.id.strip_prefix(PUSH_QUEUE) {
             Some(id) => Box::pin(devices::find(context, workspace, &user, id)).await?.map(Destination::Push),
@@ -157,6 +162,7 @@ impl Attempt<'_> {
             },
         };
         let Some(destination) = destination else { return Ok(self.drop_rest("no_destination")) };
+
         // This comes first, because a user may read a message just before they resume or disconnect.
         let reason_to_wait = self.reason_to_wait(&prefs).await?;
         let mut checker = Checker::new(context, workspace, &user, &prefs).await?;
@@ -175,6 +181,7 @@ impl Attempt<'_> {
         if unread.is_empty() {
             return Ok(None);
         }
+
         let delay_us = self.notifier.delay_us(self.id, unread.iter().any(|message| message.rings));
         let now_us = now_us(context);
         // A message that is dated in the future has had its delay in the queue.
@@ -237,6 +244,7 @@ impl Attempt<'_> {
         let user = self.user.clone();
         let settings = &notifier.0.settings;
         let recipient = compose::Recipient { user: &user, row, language };
+
         let exchange: BoxFuture<'_, Result<(), SendError>> =
             match (destination, &settings.mailer, &settings.pusher) {
                 (Destination::DamagedAddress, ..) => {
@@ -260,10 +268,12 @@ impl Attempt<'_> {
                     ));
                 }
             };
+
         // After a pause of this node, another one may be about to repeat the attempt.
         if now_us(context) + SEND_TIMEOUT.as_micros() as u64 > self.queue.lease_us {
             return Err(Failed("busy", "the checks took too long".to_owned()));
         }
+
         match context.host.timeout(SEND_TIMEOUT, exchange).await {
             Ok(Ok(())) => self.finished.clone_from(&self.queue.messages),
             Ok(Err(SendError::Gone(reason))) => {
@@ -295,6 +305,7 @@ impl Attempt<'_> {
             at_us: self.next_us.unwrap_or(ended_us + age_us.clamp(SECOND_US, RETRY_MAX_US)),
             ..queue.clone()
         };
+
         let mut failures = 0;
         loop {
             let what = What::NotificationQueue(change.clone());

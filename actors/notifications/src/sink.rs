@@ -198,6 +198,7 @@ impl NotificationSink {
         let generation = context.router.require_home(&log.workspace).await?;
         let is_recent = |event: &&Event| !event.past && event.us >= inbox_floor_us;
         let events: Vec<&Event> = batch.events.iter().filter(is_recent).collect();
+
         let mut is_direct = self.cursors.is_direct(log);
         if let Some(channel) = log.channel.conversation() {
             let views = context.views().as_of(batch.end());
@@ -208,6 +209,7 @@ impl NotificationSink {
             let mut round = Round { log, directory, mail_since_us, messages: Vec::new() };
             let mut inboxes = Recorder::new(context, log, batch.end());
             let has_listeners = is_direct == Some(true) || directory.hears_any_post(channel.as_str());
+
             for event in events {
                 let may_notify = has_listeners && event.us >= floor_us;
                 // Most posts concern nobody, and need no facts.
@@ -221,9 +223,12 @@ impl NotificationSink {
                 } else if let Some(post) = new_post(event) {
                     let mut facts = reader.read(context, &post).await?;
                     inboxes.add_post((event, &post), &mut facts, directory).await?;
-                    round.messages.extend((post.us >= floor_us).then_some(facts));
+                    if post.us >= floor_us {
+                        round.messages.push(facts);
+                    }
                 }
             }
+
             // The sender checks a queued reply against the followers, so new followers are stored first.
             let recorded = inboxes.finish().await;
             let mut work = Vec::new();
@@ -235,6 +240,7 @@ impl NotificationSink {
                 hook(context, batch).await?;
             }
         }
+
         self.cursors.advance(batch, generation, is_direct);
         Ok(())
     }
@@ -253,6 +259,7 @@ impl NotificationSink {
                 && round.messages.iter().any(|facts| facts.sender != user.as_str())
         };
         users.retain(is_reachable);
+
         let mut members = BTreeSet::new();
         if is_for_all || users.len() > LOOKUPS_MAX {
             for (user, _) in load::all_pages(|after| store.members(log, after, READ_ROWS_MAX)).await? {
@@ -262,6 +269,7 @@ impl NotificationSink {
             }
             return Ok(members);
         }
+
         for user in users {
             if views.is_member(log, &user).await? {
                 members.insert(user);
@@ -278,16 +286,23 @@ impl NotificationSink {
         let Some(row) = row.filter(|row| Actor::of(row).may(InWorkspace::BeNotified).is_ok()) else {
             return Ok(());
         };
+
         let mut queues: Vec<(String, Micros)> = Vec::new();
         for device in round.directory.devices.get(&user).into_iter().flatten() {
             queues.push((format!("{PUSH_QUEUE}{}", device.id), device.since_us));
         }
-        let mail_since_us = round.mail_since_us.filter(|_| !row.email.is_empty());
+        let mail_since_us = if row.email.is_empty() { None } else { round.mail_since_us };
         if queues.is_empty() && mail_since_us.is_none() {
             return Ok(());
         }
+
         let prefs = Prefs::read(context, workspace, &user).await?;
-        queues.extend(mail_since_us.filter(|_| !prefs.refuses_mail).map(|us| (MAIL_QUEUE.to_owned(), us)));
+        if !prefs.refuses_mail
+            && let Some(since_us) = mail_since_us
+        {
+            queues.push((MAIL_QUEUE.to_owned(), since_us));
+        }
+
         let mut work = Vec::new();
         for facts in &round.messages {
             for (queue, since_us) in &queues {
@@ -317,6 +332,7 @@ impl NotificationSink {
         };
         let command =
             Command::system(key, items::keep(queue, What::NotificationQueue(change), PutCondition::Either));
+
         match self.context().execute(logs::of_user(workspace, user), command).await {
             Ok(done) if !done.retried => {
                 metrics::counter!("waggle_notifications_queued_total", "medium" => medium(queue))

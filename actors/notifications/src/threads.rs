@@ -57,6 +57,7 @@ pub async fn record(
     let own = Context::user(&log.workspace, user);
     let listed = Reference::new(Role::Reply, &log.channel, parent.us, parent.latest_reply_us.max(parent.us));
     let read = |us| Reference::new(Role::Read, &log.channel, parent.us, us);
+
     if step == ThreadStep::Read || read_us > parent.us {
         references::set(context, workspace, user, read(read_us)).await?;
     } else if step == ThreadStep::Followed
@@ -64,6 +65,7 @@ pub async fn record(
     {
         references::set(context, workspace, user, read(listed.at_us)).await?;
     }
+
     match step {
         ThreadStep::Followed => {
             follow(context, log, parent.us, user).await?;
@@ -214,6 +216,7 @@ pub async fn followers_of(
 ) -> Result<BTreeSet<UserId>, StoreError> {
     let mut users = participants(parent);
     users.extend(parent.reply_users.iter().filter_map(|replier| UserId::parse(&replier.user).ok()));
+
     let threads = logs::threads(&log.workspace);
     let prefix = prefix("follow", log, thread_us);
     let mut after = prefix.clone();
@@ -222,10 +225,11 @@ pub async fn followers_of(
         let is_last = !page.more || page.rows.is_empty();
         for (id, item) in page.rows {
             let Some(Ok(user)) = id.strip_prefix(&prefix).map(UserId::parse) else { return Ok(users) };
-            match is_left(items::value_of(item), parent, &user) {
-                true => users.remove(&user),
-                false => users.insert(user),
-            };
+            if is_left(items::value_of(item), parent, &user) {
+                users.remove(&user);
+            } else {
+                users.insert(user);
+            }
             after = id;
         }
         if is_last {

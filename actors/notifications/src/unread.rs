@@ -66,10 +66,12 @@ impl<'a> Checker<'a> {
         let Some(row) = row.filter(|row| row.kind() != MessageKind::Tombstone) else {
             return Ok(Err("deleted"));
         };
+
         let mark = self.marks.get(&channel).copied();
         if self.is_read(&log, mark.map_or(0, |mark| mark.us), &row).await? {
             return Ok(Err("read"));
         }
+
         if !self.conversations.contains_key(&channel) {
             let member = context.store.member(&log, self.user).await?;
             let is_member = member.is_some();
@@ -83,6 +85,7 @@ impl<'a> Checker<'a> {
                 found.map(|conversation| Membership { conversation, joined_seq, reader }),
             );
         }
+
         let Some(Some(Membership { conversation, joined_seq, reader })) =
             self.conversations.get_mut(&channel)
         else {
@@ -91,6 +94,7 @@ impl<'a> Checker<'a> {
         if precedes_join(&row, *joined_seq, mark.as_ref()) {
             return Ok(Err("read"));
         }
+
         let facts = reader.read(context, &row).await?;
         if !self.prefs.wants(self.user, &facts) {
             return Ok(Err("unwanted"));

@@ -100,12 +100,14 @@ impl<'a> Activity<'a> {
             let logs = part.iter().map(|(id, _)| inbox.log(id)).collect();
             for ((id, row), head) in part.iter().zip(inbox.views.heads(logs).await?) {
                 let Some(head) = head.filter(|head| head.broadcast > 0) else { continue };
-                let read = inbox.own.marks.get(*id).filter(|_| is_unread_only).copied().unwrap_or_default();
+                let mark = if is_unread_only { inbox.own.marks.get(*id).copied() } else { None };
+                let read = mark.unwrap_or_default();
                 if head.broadcast > read.broadcast {
                     reads.push(self.broadcasts(inbox.log(id), row.seq, read.us).boxed());
                 }
             }
         }
+
         let mut all: Vec<Reference> =
             stream::iter(reads).buffered(CONCURRENT_READS).try_concat().boxed().await?;
         all.retain(|one| inbox.own.references.at_us(Role::Mention, &one.channel, one.target_us) == 0);

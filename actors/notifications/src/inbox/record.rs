@@ -92,6 +92,7 @@ impl<'a> Recorder<'a> {
         if post.thread_us == 0 {
             return Ok(());
         }
+
         let participants = threads::participants(post);
         let members = self.direct_members().await?;
         let added = self.new_followers.entry(post.thread_us).or_default();
@@ -108,6 +109,7 @@ impl<'a> Recorder<'a> {
         if !added.is_empty() {
             Arc::make_mut(&mut facts.followers).extend(added.iter().cloned());
         }
+
         for user in facts.followers.iter() {
             let replies = self.users.entry(user.clone()).or_default().threads.entry(post.thread_us);
             let is_own = post.sender == user.as_str();
@@ -222,6 +224,7 @@ impl<'a> Recorder<'a> {
         if from_us >= before_us {
             return Ok(None);
         }
+
         let range = MessageRange { from_us, to_us: before_us - 1, newest_first: true, limit: EXAMINED_MAX };
         let earlier = context.store.message_page(log, thread_us, range).await?;
         let is_direct = self.conversation.conversation(log).await?.as_ref().is_some_and(facts::is_direct);
@@ -232,6 +235,7 @@ impl<'a> Recorder<'a> {
                 || stored.at_us(Role::Mention, &log.channel, row.us) != 0
                 || self.users[user].activity.contains_key(&(Role::Mention, row.us))
         };
+
         let mut position = unread::ReadPosition::at(after_us).of(user, 0);
         position.advance(&earlier);
         Ok(earlier.iter().filter(|row| position.is_unread(row)).rfind(is_addressed).map(|row| row.us))
@@ -261,6 +265,7 @@ impl<'a> Recorder<'a> {
                 read_us = addressed_us.unwrap_or(replies.first_us + u64::from(replies.is_first_own)) - 1;
             }
         }
+
         if read_us != 0 {
             self.advance(&own, Role::Read, thread_us, read_us).await?;
         }

@@ -128,6 +128,7 @@ impl References {
                 excess.extend(removed);
             }
         }
+
         excess.extend(self.old_positions(Role::Unread).into_iter().cloned());
         let count = |role| self.of_role(role).len();
         let positions = count(Role::Reply) + POSITIONS_MAX + count(Role::Unread).min(POSITIONS_MAX);
