@@ -51,12 +51,14 @@ pub(crate) async fn remember(
     };
     let records = by_user(tenant).about(user);
     let index = by_object_id(tenant).about(user);
+
     // The index is checked each time, because an earlier account of the person may have taken the entry.
     if let Some(hash) = &aliases.object_id
         && index.user(hash).await?.as_ref() != Some(user)
     {
         index.put(hash, &user.to_string()).await?;
     }
+
     let before = records.get(user.as_str()).await?;
     if before.as_ref() == Some(&aliases) {
         return Ok(());

@@ -64,20 +64,24 @@ pub(crate) async fn decide(
     let Tenant { context, workspace } = tenant;
     let linked =
         identities::user(context, workspace, &Identity::new(&settings.issuer, &claims.subject)).await?;
+
     if let Some(user) = &linked
         && let Some(row) = context.store.user(workspace, user).await?
     {
         if people::may_sign_in(&row) {
             return Ok(Decision::SignIn(user.clone()));
         }
+
         // The directory may have deleted this account and created another one for the person's return.
-        let successor = match users::is_deleted(tenant, user).await? {
-            true => Box::pin(by_existing_account(tenant, claims)).await?,
-            false => None,
+        let successor = if users::is_deleted(tenant, user).await? {
+            Box::pin(by_existing_account(tenant, claims)).await?
+        } else {
+            None
         };
         let successor = successor.filter(|next| !matches!(next, Decision::Refuse(Denial::InactiveMatch(_))));
         return Ok(successor.unwrap_or_else(|| Decision::Refuse(Denial::Inactive(user.clone()))));
     }
+
     Ok(match Box::pin(by_existing_account(tenant, claims)).await? {
         Some(decision) => decision,
         None => may_create(settings, claims).map_or_else(Decision::Refuse, |()| Decision::Create(linked)),

@@ -130,6 +130,7 @@ pub(crate) async fn link_as(
     };
     let Links { by_hash, by_user } = Links::of(context, workspace, &identity.issuer);
     let links = Links { by_hash: by_hash.about(id), by_user: by_user.about(id) };
+
     let has_entry = links.by_hash.get(&identity.hash).await?.is_some();
     match user(context, workspace, identity).await? {
         Some(holder) if holder == *id => return Ok(()),
@@ -140,6 +141,7 @@ pub(crate) async fn link_as(
         Some(holder) if context.store.user(workspace, &holder).await?.is_some() => return Err(taken()),
         _ => {}
     }
+
     actors_audit::record_as(context, workspace, caller, verb, json!({ "user": id.as_str() })).await?;
     links.remove(id).await?;
     links.by_user.put(id.as_str(), identity).await?;

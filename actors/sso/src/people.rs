@@ -109,6 +109,7 @@ pub(crate) async fn add(
 ) -> Result<(), Failure> {
     let real_name =
         Some(real_name.trim()).filter(|name| !name.is_empty() && profile::is_valid_real_name(name));
+
     for _ in 0..HANDLE_ATTEMPTS_MAX {
         let snapshot = edge_cache::current(context, workspace).await?;
         let name =
@@ -123,6 +124,7 @@ pub(crate) async fn add(
             bot_id: String::new(),
             admin: false,
         };
+
         match context.execute(Context::workspace(workspace), Command::system("", add)).await {
             Ok(_) => return actors_accounts::join_default_channel(context, workspace, user).await,
             Err(Refusal::Named(code::NAME_TAKEN)) => {}

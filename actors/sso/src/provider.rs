@@ -102,7 +102,10 @@ pub(crate) fn authorization_url(
         ("nonce", nonce.as_str()),
     ];
     // The owner may want to try another person's identity than the one that the browser has at the provider.
-    query.extend(flow.is_trial().then_some(("prompt", "login")));
+    if flow.is_trial() {
+        query.push(("prompt", "login"));
+    }
+
     let url = Url::parse_with_params(&settings.authorization_url, query);
     url.map(String::from).map_err(|error| format!("its authorization URL is invalid: {error}"))
 }
@@ -117,14 +120,17 @@ pub(crate) async fn redeem(
     let (metadata, keys) = Box::pin(discover(context, &settings.issuer)).await?;
     let tokens = Box::pin(exchange(context, settings, &metadata, flow, code)).await;
     let tokens = tokens.map_err(|why| format!("its token endpoint failed: {why}"))?;
+
     let algorithms = listed(&metadata.id_token_signing_alg_values_supported, "RS256");
     let mut verifier = Verifier { settings, keys: &keys, algorithms };
     let id_token = tokens["id_token"].as_str().ok_or("it sent no ID token")?;
     let id_token = verifier
         .id_token(id_token, &flow.derive("nonce", settings), context.host.now_us())
         .map_err(|why| format!("the ID token is refused, because {why}"))?;
+
     let mut answer = Answer { id_token, user_info: Value::Null, user_info_error: None };
-    if let Some(url) = metadata.userinfo_endpoint.as_str().filter(|_| !Claims::is_complete(&answer.id_token))
+    if let Some(url) = metadata.userinfo_endpoint.as_str()
+        && !Claims::is_complete(&answer.id_token)
     {
         verifier.algorithms.extend(listed(&metadata.userinfo_signing_alg_values_supported, "RS256"));
         match Box::pin(user_info(context, url, &tokens, &verifier)).await {
@@ -154,6 +160,7 @@ async fn exchange(
         ("code_verifier", verifier.as_str()),
         ("redirect_uri", page.as_str()),
     ];
+
     let basic = "client_secret_basic";
     let has_basic = listed(&metadata.token_endpoint_auth_methods_supported, basic).contains(&basic);
     let authorization = if has_basic && !secret.is_empty() {
@@ -163,9 +170,12 @@ async fn exchange(
         Some(format!("Basic {}", BASE64_STANDARD.encode(pair.join(":"))))
     } else {
         fields.push(("client_id", id));
-        fields.extend((!secret.is_empty()).then_some(("client_secret", secret)));
+        if !secret.is_empty() {
+            fields.push(("client_secret", secret));
+        }
         None
     };
+
     let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
     let (status, body) = http::post(context, &metadata.token_endpoint, authorization, form).await?;
     let tokens: Value =

@@ -200,6 +200,7 @@ async fn route(
     let wrong_method = || Error::new(405, "This endpoint does not support the method.");
     let pattern = if id.is_empty() { path.to_owned() } else { format!("{endpoint}/ID") };
     let is_served = [path, &pattern].iter().any(|path| ROUTES.contains(&(method, path)));
+
     let kind = match endpoint {
         "Users" => Kind::User,
         "Groups" => Kind::Group,
@@ -211,6 +212,7 @@ async fn route(
             return if is_served { Ok(Response { status: 200, body }) } else { Err(wrong_method()) };
         }
     };
+
     let query = Query::of_url(query)?;
     let change = if method == "PUT" { Change::Replace(body) } else { Change::Patch(body) };
     let (status, resource) = match (method, id, kind) {

@@ -231,10 +231,12 @@ async fn finish(
     let (flow, settings) = resume(context, request).await?;
     let workspace = &flow.workspace;
     accounts.count_attempt(context, &request.text("state"), request.address)?;
+
     let answer = Box::pin(redeem(context, request, &settings, &flow)).await?;
     if let Some(why) = &answer.user_info_error {
         tracing::info!(%workspace, why, "cannot use the provider's UserInfo; continuing with the ID token");
     }
+
     let claims = answer.claims();
     let identity = Identity::new(&settings.issuer, &claims.subject);
     let (user, has_session) = match flow.ticket.as_str() {
@@ -244,11 +246,13 @@ async fn finish(
     if !context.store.user(workspace, &user).await?.is_some_and(|row| people::may_sign_in(&row)) {
         return Err(inactive().with("user", user.as_str()));
     }
+
     flow.use_up(context, &user).await?;
     if !flow.ticket.is_empty() {
         Box::pin(link_by_ticket(context, (workspace, &user), &identity)).await?;
     }
     Box::pin(aliases::remember(Tenant { context, workspace }, &user, &settings.issuer, &claims)).await?;
+
     if has_session {
         return Ok((object(json!({ "linked": true })), CookieChange::Keep));
     }

@@ -58,6 +58,7 @@ pub(crate) async fn finish(context: &Context, request: &Request<'_>) -> Result<V
         }
         _ => Err(failure),
     };
+
     let (flow, settings) = match sign_in::resume(context, request).await {
         Ok((flow, _)) if flow.workspace != *workspace || !flow.is_trial() => return Err(flow::invalid()),
         Ok(resumed) => resumed,
@@ -67,6 +68,7 @@ pub(crate) async fn finish(context: &Context, request: &Request<'_>) -> Result<V
         Ok(answer) => answer,
         Err(failure) => return refused(failure),
     };
+
     let claims = answer.claims();
     let decision = Box::pin(decision::decide(Tenant { context, workspace }, &settings, &claims)).await?;
     let (decision, user, cause) = match decision {
@@ -75,6 +77,7 @@ pub(crate) async fn finish(context: &Context, request: &Request<'_>) -> Result<V
         Decision::Create(_) => (Outcome::Create, None, None),
         Decision::Refuse(denial) => (Outcome::Refuse, denial.user().cloned(), Some(denial.to_string())),
     };
+
     let account = match user {
         Some(user) => context.store.user(workspace, &user).await?.map(|row| row.name),
         None => None,

@@ -78,11 +78,10 @@ pub(super) fn distinct_name(name: &str, dn: &str, earlier: &[String]) -> String 
     // The settings decide this, so that a name does not pass to another group while the first is missing.
     let key = dn_key(dn);
     let has_namesake = earlier.iter().any(|other| dn_key(other).get(1) == key.get(1));
-    match key.get(3).filter(|_| has_namesake) {
-        Some(parent) => {
-            format!("{name} ({parent})").chars().filter(|c| !c.is_control()).take(NAME_CHARS_MAX).collect()
-        }
-        None => name.to_owned(),
+    if has_namesake && let Some(parent) = key.get(3) {
+        format!("{name} ({parent})").chars().filter(|c| !c.is_control()).take(NAME_CHARS_MAX).collect()
+    } else {
+        name.to_owned()
     }
 }
 

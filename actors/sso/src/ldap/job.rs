@@ -119,6 +119,7 @@ async fn visit(context: Context, workspace: WorkspaceId) -> Result<Option<Visite
     if settings.sync_seconds == 0 {
         return Ok(None);
     }
+
     let mut status = sync::status(&context, &workspace).await?;
     if status.due_in(&settings, context.host.now_us()).is_zero() {
         match Box::pin(sync::run_locked(tenant, Options::default())).await {
@@ -127,6 +128,7 @@ async fn visit(context: Context, workspace: WorkspaceId) -> Result<Option<Visite
             Err(error) => return Err(error),
         }
     }
+
     let due_in = status.due_in(&settings, context.host.now_us());
     // It is still due if another sync holds the lock.
     let due_in =
@@ -150,6 +152,7 @@ impl Work for Syncs {
                 listed.filter(|id| is_local(context, id)).map(|id| visit(context.clone(), id).boxed()),
             );
         }
+
         let mut running = stream::iter(visits).buffer_unordered(SYNCS_MAX).boxed();
         let mut failing = 0_u32;
         let mut last_error = None;
@@ -166,6 +169,7 @@ impl Work for Syncs {
                 }
             }
         }
+
         metrics::gauge!("waggle_ldap_syncs_failing").set(failing);
         last_error.map_or(Ok(Next::AsScheduled), |error| Err(error.into()))
     }

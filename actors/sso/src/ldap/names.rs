@@ -4,9 +4,8 @@ use actors_model::names::fold;
 
 /// Returns the filter for an attribute that has exactly this value. No character of the value is syntax.
 pub(super) fn equals(attribute: &str, value: &str) -> String {
-    let escape = |byte: u8| match byte.is_ascii_alphanumeric() {
-        true => char::from(byte).to_string(),
-        false => format!("\\{byte:02x}"),
+    let escape = |byte: u8| {
+        if byte.is_ascii_alphanumeric() { char::from(byte).to_string() } else { format!("\\{byte:02x}") }
     };
     format!("({attribute}={})", value.bytes().map(escape).collect::<String>())
 }

@@ -265,9 +265,12 @@ impl<'a> Reader<'a> {
         // The order keeps a person who edits their own address from blocking another's name.
         let mut attributes = vec![self.schema.login.clone()];
         if name.contains('@') {
-            attributes.extend(self.settings.source.is_active_directory.then(|| PRINCIPAL_NAME.to_owned()));
+            if self.settings.source.is_active_directory {
+                attributes.push(PRINCIPAL_NAME.to_owned());
+            }
             attributes.push(self.schema.email.clone());
         }
+
         for attribute in attributes {
             let entries = self.search(&equals(&attribute, name), 2).await?.entries;
             match entries.as_slice() {

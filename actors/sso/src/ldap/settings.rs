@@ -124,9 +124,10 @@ impl Source {
     pub(super) fn schema(&self) -> Schema {
         let or = |set: &str, default: &str| if set.is_empty() { default } else { set }.to_owned();
         let is_ad = self.is_active_directory;
-        let people = match is_ad {
-            true => "(objectCategory=person)(objectClass=user)",
-            false => "(|(objectClass=person)(objectClass=posixAccount))",
+        let people = if is_ad {
+            "(objectCategory=person)(objectClass=user)"
+        } else {
+            "(|(objectClass=person)(objectClass=posixAccount))"
         };
         Schema {
             filter: format!("(&{people}{})", self.filter),
@@ -275,8 +276,11 @@ fn stored_trust(tenant: Tenant<'_>) -> Records<'_, Trust> {
 /// could enter every linked account.
 async fn issuer(tenant: Tenant<'_>, source: &Source, saving: &Saving<'_>) -> Result<String, Error> {
     let new = format!("{LDAP_ISSUER_PREFIX}{}", auth::secret::<ISSUER_BYTES>(tenant.context));
-    let trust = stored_trust(tenant).get("").await?.filter(|_| !saving.is_new_directory);
-    let Some(trust) = trust else { return Ok(new) };
+    let Some(trust) = stored_trust(tenant).get("").await? else { return Ok(new) };
+    if saving.is_new_directory {
+        return Ok(new);
+    }
+
     let has_same_ids = source.id_attribute == trust.source.id_attribute
         || source.schema().id.eq_ignore_ascii_case(&trust.source.schema().id);
     if has_same_ids && (saving.is_operator || source.has_servers_of(&trust.source)) {
@@ -285,6 +289,7 @@ async fn issuer(tenant: Tenant<'_>, source: &Source, saving: &Saving<'_>) -> Res
     if identities::hashes(tenant, &trust.issuer).await?.is_empty() {
         return Ok(new);
     }
+
     if !has_same_ids {
         return Err(unchanged(
             "With another id attribute, every linked person would count as a leaver. Keep it, or set this up as a \

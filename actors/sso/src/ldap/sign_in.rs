@@ -234,10 +234,12 @@ pub(crate) async fn link(
             "Your account is already linked. Only an owner can unlink it.",
         ));
     }
+
     Box::pin(accounts.confirm_password(&call)).await?;
     accounts.count_attempt(context, &format!("ldap-link/{workspace}/{}", me.1), request.address)?;
     let confirmed = Box::pin(confirm(accounts, Tenant { context, workspace }, &settings, request)).await?;
     let person = confirmed.ok_or_else(|| Failure::named(code::INVALID_CREDENTIALS))?;
+
     let to = tickets::address(context, me).await?;
     Box::pin(identities::link(context, me, &person.identity(&settings.issuer), LINKED)).await?;
     Box::pin(links::finish(context, me, &to)).await?;

@@ -287,8 +287,8 @@ async fn attempt(
         // Active Directory refers to its other partitions in every answer, so the first answer sets the norm.
         let usual = if settings.source.is_active_directory { snapshot.size.referrals } else { 0 };
         let before = before.unwrap_or(Size { people: 0, referrals: usual });
-        if let Some(why) =
-            plan::doubt(&snapshot.accounts, before, snapshot.size).filter(|_| !options.accepts_drop)
+        if !options.accepts_drop
+            && let Some(why) = plan::doubt(&snapshot.accounts, before, snapshot.size)
         {
             let advice = "Check the directory with a dry run. If it is right, sync once and accept the drop.";
             if !options.is_dry_run {

@@ -103,9 +103,11 @@ impl Verifier<'_> {
 
     fn check_signature(&self, header: &Header, signed: &[u8], signature: &[u8]) -> Result<(), String> {
         let name = header.alg.as_str();
-        let algorithm = Algorithm::named(name)
-            .filter(|_| self.algorithms.contains(&name))
-            .ok_or_else(|| format!("its signature algorithm {name:?} is not allowed"))?;
+        let algorithm = match Algorithm::named(name) {
+            Some(algorithm) if self.algorithms.contains(&name) => algorithm,
+            _ => return Err(format!("its signature algorithm {name:?} is not allowed")),
+        };
+
         if let Algorithm::Hmac(algorithm) = algorithm {
             // The published keys are no secret, and neither is an empty one.
             let secret = self.settings.client_secret.as_bytes();
@@ -115,6 +117,7 @@ impl Verifier<'_> {
                 .then_some(())
                 .ok_or_else(|| "its signature does not match the client secret".into());
         }
+
         let wanted = header.kid.as_deref();
         let is_named = |key: &&PublicKey| wanted.is_none() || key.kid.as_deref() == wanted;
         if self.keys.iter().filter(is_named).any(|key| key.verifies(name, signed, signature)) {

@@ -25,10 +25,13 @@ impl Filter {
     pub(super) fn parse(text: &str) -> Result<Self, Error> {
         let mut parser = Parser { rest: text };
         let filter = if text.len() <= FILTER_BYTES_MAX { parser.any(0) } else { None };
-        filter.filter(|_| parser.rest.trim().is_empty()).ok_or_else(|| {
-            let limits = format!("has more than {FILTER_BYTES_MAX} bytes or {DEPTH_MAX} levels");
-            Error::invalid("invalidFilter", format!("The filter is malformed, or {limits}."))
-        })
+        if let Some(filter) = filter
+            && parser.rest.trim().is_empty()
+        {
+            return Ok(filter);
+        }
+        let limits = format!("has more than {FILTER_BYTES_MAX} bytes or {DEPTH_MAX} levels");
+        Err(Error::invalid("invalidFilter", format!("The filter is malformed, or {limits}.")))
     }
 
     pub(super) fn matches(&self, resource: &Value) -> bool {
@@ -127,7 +130,11 @@ impl<'a> Parser<'a> {
     }
 
     fn nested(&mut self, depth: usize, end: &str) -> Option<Filter> {
-        if depth < DEPTH_MAX { self.any(depth + 1).filter(|_| self.accept(end)) } else { None }
+        if depth >= DEPTH_MAX {
+            return None;
+        }
+        let filter = self.any(depth + 1)?;
+        self.accept(end).then_some(filter)
     }
 
     fn term(&mut self, depth: usize) -> Option<Filter> {

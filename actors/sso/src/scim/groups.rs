@@ -188,6 +188,7 @@ async fn save(
     {
         return Err(Error::value(format!("The member {unknown:?} is not a user of this workspace.")));
     }
+
     let id = before.id;
     let name = text(&wanted["displayName"]).to_owned();
     tenant.audit(verb, json!({ "usergroup": id })).await?;
@@ -195,6 +196,7 @@ async fn save(
         tenant.audit("scim.group.update", json!({ "usergroup": id })).await?;
         store(tenant, &id, Usergroup { name: format!("{} ({id})", group.name), ..group }).await?;
     }
+
     if let Value::String(external_id) = &wanted["externalId"] {
         external_ids(tenant).put(&id, external_id).await?;
     } else {

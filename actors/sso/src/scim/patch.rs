@@ -55,6 +55,7 @@ pub(super) fn apply(kind: Kind, mut resource: Value, request: &Value) -> Result<
         let Some(path) = Path::parse(kind, path)? else { continue };
         let (name, of) = path.attribute;
         let target = &mut resource[name];
+
         match of {
             Type::Name if op == Op::Remove => {
                 return Err(Error::invalid(
@@ -116,6 +117,7 @@ fn changes(request: &Value) -> Result<Vec<(Op, &str, &Value)>, Error> {
             (path, value) => changes.push((op, path, value)),
         }
     }
+
     if changes.len() > CHANGES_MAX
         || changes.iter().map(|change| change.1.len()).sum::<usize>() > PATHS_BYTES_MAX
     {
@@ -168,6 +170,7 @@ fn change_items(
     let filter = path.filter.as_ref();
     let mut chosen: Vec<usize> =
         (0..list.len()).filter(|at| filter.is_none_or(|filter| filter.matches(&list[*at]))).collect();
+
     if chosen.is_empty() && op != Op::Remove {
         // Entra ID sets `emails[type eq "work"].value` whether or not there is such an item.
         let fixed =
@@ -179,6 +182,7 @@ fn change_items(
         chosen.push(list.len());
         list.push(item);
     }
+
     for at in &chosen {
         set(&mut list[*at], op, (path.attribute.0, Type::Object(parts)), path.part, value)?;
     }

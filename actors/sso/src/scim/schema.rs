@@ -94,7 +94,7 @@ pub(super) fn without_urn(path: &str) -> &str {
     let strip = |kind: Kind| {
         let urn = kind.urn();
         let (start, rest) = path.split_at_checked(urn.len())?;
-        rest.strip_prefix(':').filter(|_| start.eq_ignore_ascii_case(&urn))
+        if start.eq_ignore_ascii_case(&urn) { rest.strip_prefix(':') } else { None }
     };
     Kind::ALL.into_iter().find_map(strip).unwrap_or(path)
 }
@@ -171,6 +171,7 @@ pub(super) fn discover(base_url: &str, endpoint: &str, id: &str) -> Option<Value
         body["meta"] = json!({ "resourceType": resource_type, "location": location.trim_end_matches('/') });
         body
     };
+
     let all = match endpoint {
         "ServiceProviderConfig" if id.is_empty() => return Some(document(endpoint, features())),
         "ResourceTypes" => Kind::ALL.map(|kind| {
@@ -187,6 +188,7 @@ pub(super) fn discover(base_url: &str, endpoint: &str, id: &str) -> Option<Value
         }),
         _ => return None,
     };
+
     match id {
         "" => Some(list_response(all.len(), 1, all.into())),
         id => all.into_iter().find(|one| one["id"] == id.replace("%3A", ":")),

@@ -195,6 +195,7 @@ pub(super) async fn create(tenant: Tenant<'_>, body: &Value) -> Result<Value, Er
 async fn add(tenant: Tenant<'_>, wanted: &Value) -> Result<User, Error> {
     let Tenant { context, workspace } = tenant;
     make_unique(tenant, None, &Value::Null, wanted).await?;
+
     let user_name = text(&wanted[USER_NAME]);
     let name = index_name(USER_NAME, user_name);
     let mut id = people::new_id(context);
@@ -206,11 +207,13 @@ async fn add(tenant: Tenant<'_>, wanted: &Value) -> Result<User, Error> {
             Some(_) => make_unique(tenant, None, &Value::Null, wanted).await?,
         }
     }
+
     tenant.audit("scim.user.create", json!({ "user": id.as_str() })).await?;
     let attributes = without_active(wanted);
     let created_us = context.host.now_us();
     let record = Record { attributes, created_us, is_provisioned: true, ..Record::default() };
     store(tenant, &id, &Value::Null, &record).await?;
+
     let real_name = full_names(wanted).into_iter().find(|name| !name.is_empty()).unwrap_or_default();
     if let Err(failure) =
         Box::pin(people::add(context, (workspace, &id), user_name, &real_name, email(wanted))).await
@@ -220,6 +223,7 @@ async fn add(tenant: Tenant<'_>, wanted: &Value) -> Result<User, Error> {
         }
         return Err(failure.into());
     }
+
     let user = find(tenant, id.as_str()).await?;
     Box::pin(profile::copy(tenant, &user, &Value::Null, wanted)).await?;
     Ok(user)
@@ -293,6 +297,7 @@ async fn save(
     if wanted["active"] == false && !user.row.deactivated {
         deactivate(tenant, &user, DEACTIVATE).await?;
     }
+
     let attributes = without_active(&wanted);
     let record = Record { attributes, removed_active, is_deleted: false, ..user.record.clone() };
     if record != user.record {
@@ -302,6 +307,7 @@ async fn save(
         let record = Record { updated_us: tenant.context.host.now_us(), ..record };
         store(tenant, &user.id, &user.record.attributes, &record).await?;
     }
+
     if wanted["active"] == true && user.row.deactivated {
         tenant.audit("scim.user.reactivate", subject).await?;
         deactivation::reactivate(tenant.context, tenant.workspace, &user.id).await?;

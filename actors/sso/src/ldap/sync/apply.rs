@@ -49,12 +49,17 @@ pub(super) async fn all(
             }
             owners -= 1;
         }
-        for group in account.groups.iter().filter(|_| plan.joins_groups) {
-            members[*group].insert(account.id.as_str());
+
+        if plan.joins_groups {
+            for group in &account.groups {
+                members[*group].insert(account.id.as_str());
+            }
         }
-        let changed = match report.dry_run {
-            true => Ok(()),
-            false => Box::pin(change_account(tenant, settings, account, &plan)).await,
+
+        let changed = if report.dry_run {
+            Ok(())
+        } else {
+            Box::pin(change_account(tenant, settings, account, &plan)).await
         };
         if skip_refusal(changed, name, report)?.is_some() {
             plan.actions.iter().for_each(|action| report.add(*action, name));
@@ -135,6 +140,7 @@ async fn change_account(
     if !plan.synced.disabled_by.is_empty() {
         marked.disabled_by.clone_from(&plan.synced.disabled_by);
     }
+
     if plan.actions.is_empty() && plan.synced == account.synced {
         return Ok(());
     }
@@ -145,6 +151,7 @@ async fn change_account(
     }) {
         return Err(Failure::named(code::ACCOUNT_CHANGED).with("message", "it changed during the sync"));
     }
+
     records.put(user.as_str(), &marked).await?;
     for action in &plan.actions {
         Box::pin(act(tenant, settings, account, plan, *action)).await?;
@@ -162,6 +169,7 @@ async fn act(
     let Tenant { context, workspace } = tenant;
     let user = &account.id;
     let subject = json!({ "user": user.as_str() });
+
     match (action, &account.person) {
         (Action::Link, Some(person)) => {
             let identity = person.identity(&settings.issuer);
@@ -223,7 +231,7 @@ async fn redirect_mail(tenant: Tenant<'_>, account: &Account) -> Result<bool, Fa
     }
     audit(tenant, "ldap.user.update", json!({ "user": account.id.as_str() })).await?;
     // Without an address of their own, the person gets no email.
-    let entry = account.person.as_ref().filter(|_| account.may_have_address);
+    let entry = if account.may_have_address { account.person.as_ref() } else { None };
     account::mark_verified(context, person, entry.map_or("", |entry| &entry.email)).await?;
     Ok(true)
 }
@@ -244,6 +252,7 @@ async fn change_group(
         None if all.len() >= ITEMS_MAX => return refuse(format!("it has {ITEMS_MAX} user groups already")),
         None => (Action::CreateGroup, Group::new(tenant.context, name, &all)),
     };
+
     let old: BTreeSet<&str> = before.group.users.iter().map(String::as_str).collect();
     let new: BTreeSet<&str> = old.difference(managed).chain(members).copied().collect();
     if action == Action::UpdateGroup && new == old {
@@ -252,6 +261,7 @@ async fn change_group(
     if new.len() > MEMBERS_MAX {
         return refuse(format!("a user group may have at most {MEMBERS_MAX} members"));
     }
+
     if !is_dry_run {
         let verb = if action == Action::CreateGroup { "ldap.group.create" } else { "ldap.group.update" };
         audit(tenant, verb, json!({ "usergroup": before.id })).await?;

@@ -135,7 +135,8 @@ pub(super) async fn read(
                     let is_uuid_missing = has_uuids
                         && with_uuid.contains_key(id.as_str())
                         && !matcher.by_imported_user.contains_key(id.as_str());
-                    let person = entries.first().filter(|_| !is_uuid_missing).map(|at| people[*at].clone());
+                    let person =
+                        if is_uuid_missing { None } else { entries.first().map(|at| people[*at].clone()) };
                     unlinked.push(Unlinked { id, name: row.name, synced, person, is_uuid_missing });
                 }
             }
@@ -149,9 +150,10 @@ pub(super) async fn read(
     // Protected accounts of Active Directory often stay hidden. That matters only if Waggle depends on them.
     let watched = accounts.iter().filter_map(|account| account.person.as_ref());
     let watched = watched.chain(unlinked.iter().filter_map(|account| account.person.as_ref()));
-    let mut gaps = match people.iter().all(|person| person.unread.is_some()) {
-        true => person::unread_attributes(people.iter()),
-        false => person::unread_attributes(watched),
+    let mut gaps = if people.iter().all(|person| person.unread.is_some()) {
+        person::unread_attributes(people.iter())
+    } else {
+        person::unread_attributes(watched)
     };
 
     let size = Size { people: people.len(), referrals: directory.listing.referrals };
@@ -187,7 +189,10 @@ fn describe(
 
 /// An entry that lacks the attribute which had disabled it is enabled only if the server confirms that it is absent.
 async fn check_former_mark(reader: &mut Reader<'_>, account: &mut Account) -> Result<(), String> {
-    let Some(person) = account.person.as_mut().filter(|_| account.row.deactivated) else { return Ok(()) };
+    if !account.row.deactivated {
+        return Ok(());
+    }
+    let Some(person) = account.person.as_mut() else { return Ok(()) };
     let Some(attribute) = person.missing_mark(&account.synced.disabled_by) else { return Ok(()) };
 
     if !reader.confirms_absence(&person.dn, attribute).await? {

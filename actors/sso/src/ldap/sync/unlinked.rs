@@ -98,7 +98,10 @@ pub(in crate::ldap) async fn report_refusal<'a>(
     let records = synced(tenant).about(user);
     let record = records.get(user.as_str()).await?.unwrap_or_default();
     let row = tenant.context.store.user(tenant.workspace, user).await?;
-    let Some(row) = row.filter(|_| !record.has_refused) else { return Ok(()) };
+    if record.has_refused {
+        return Ok(());
+    }
+    let Some(row) = row else { return Ok(()) };
 
     records.put(user.as_str(), &Synced { has_refused: true, ..record }).await?;
     let login = person.login.replace(char::is_control, " ");
