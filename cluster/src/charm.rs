@@ -191,6 +191,7 @@ impl Charm {
         let (departs, asked) = mpsc::channel(1);
         let departure = DrainHandle(departs);
         let is_leaving = false;
+
         let nodes = CellView::starting(members.clone());
         let cells = [(me.id.clone(), me.cell.clone())];
         let view = ClusterView::new(Arc::new(nodes), Arc::default(), cells.into());
@@ -198,6 +199,7 @@ impl Charm {
         let layout =
             LayoutSync { host: host.clone(), claims: claims.clone(), known: report_service.layout().clone() };
         let members = Arc::new(members);
+
         Self {
             host,
             me,
@@ -270,6 +272,7 @@ impl Charm {
         self.host.spawn_critical("slot rows", rows.run(self.rpc.evidence().clone()));
         self.host
             .spawn_critical("layout", self.layout.clone().run(self.me.clone(), self.stored_members.clone()));
+
         loop {
             let wait = self.host.until_tick(TICK);
             let due = self.host.monotonic() + wait;
@@ -279,22 +282,24 @@ impl Charm {
             };
             self.is_leaving |= asked.is_some();
             let loop_lag = self.host.monotonic().saturating_sub(due);
+
             self.refresh_plan_cache();
             let (view, report) = self.observe(loop_lag);
             let view = Arc::new(view);
             self.moves.record_in_cluster(&self.routes.table().now(), &view, self.host.now_us());
             self.view.store(view.clone());
             self.has_ticked.store(true, Ordering::Release);
+
             self.send_layout(&view);
             self.publish_record(&report, &view);
             self.send_report(report);
-            match self.is_leaving {
-                true => self.hand_over(&view).await,
-                false => {
-                    self.repair(&view).await;
-                    self.rebalance(&view).await;
-                }
+            if self.is_leaving {
+                self.hand_over(&view).await;
+            } else {
+                self.repair(&view).await;
+                self.rebalance(&view).await;
             }
+
             if let Some(asked) = asked {
                 let left = DrainStatus {
                     slots: self.owned_slots().len(),
@@ -421,6 +426,7 @@ impl Charm {
                 return 0;
             }
         };
+
         let mut updates = Vec::with_capacity(outcomes.len());
         for (claim, outcome) in asked.into_iter().zip(outcomes) {
             let row = match outcome {
@@ -433,6 +439,7 @@ impl Charm {
                 Err(error) => tracing::error!(%error, "cannot parse a slot row"),
             }
         }
+
         // The local table changes before peers hear of it, so that this node accepts the commands that they then send.
         let changed = self.routes.table().apply(&updates).len();
         if changed > 0 && !crate::planted!(NewsOfSlotsKept) {

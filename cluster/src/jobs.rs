@@ -96,6 +96,7 @@ impl Job {
             if !pause.is_zero() {
                 host.sleep(pause).await;
             }
+
             let turn = Box::pin(async {
                 if backoff.is_none() {
                     work.wait_for_work().await;
@@ -105,12 +106,18 @@ impl Job {
             });
             let result = AssertUnwindSafe(turn).catch_unwind().await;
             let result = result.unwrap_or_else(|_| Err("it panicked; the node's log has the place".into()));
-            if let Some(error) = result.as_ref().err().filter(|_| host.is_draining()) {
+
+            if let Err(error) = &result
+                && host.is_draining()
+            {
                 return reporter.abandoned(error);
             }
             reporter.finished(result.as_ref().err());
+
             let (first, max) = self.backoff;
-            backoff = backoff.filter(|_| result.is_err());
+            if result.is_ok() {
+                backoff = None;
+            }
             pause = match result {
                 Ok(Next::AsScheduled) => self.interval,
                 Ok(Next::After(pause)) => pause,

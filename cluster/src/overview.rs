@@ -211,6 +211,7 @@ impl Overview {
         let me = &self.me.id;
         let owner = self.table.owner(slot);
         let ring_owner = ring.owner(slot);
+
         let mut why = Vec::new();
         match owner {
             None => why.push("it has no known owner".to_owned()),
@@ -218,12 +219,10 @@ impl Overview {
                 let node = &owner.node.id;
                 let epoch = owner.epoch;
                 let state = self.state(node);
-                why.push(match node == me {
-                    true => format!("{node}, the queried node, has owned it since epoch {epoch}"),
-                    false => format!(
-                        "{node} has owned it since epoch {epoch}; {me} sees it as {}",
-                        describe(state)
-                    ),
+                why.push(if node == me {
+                    format!("{node}, the queried node, has owned it since epoch {epoch}")
+                } else {
+                    format!("{node} has owned it since epoch {epoch}; {me} sees it as {}", describe(state))
                 });
                 if ring_owner != Some(node) && state == NodeState::Up && !is_drained {
                     let ring_owner = ring_owner.map_or_else(|| "no node".to_owned(), NodeId::to_string);
@@ -233,6 +232,7 @@ impl Overview {
                 }
             }
         }
+
         match claim {
             Ok(_) => why.push(format!("{me} will claim it on its next tick")),
             Err(ClaimDenied::Ours { .. } | ClaimDenied::OwnerUp { .. }) => {}
@@ -254,6 +254,7 @@ impl Overview {
             let seen = format!("{} reaches {linked} of {members} members, including itself", self.me.id);
             issues.push(format!("{seen}: without a majority no slots are taken over"));
         }
+
         for line in self.nodes() {
             let NodeSummary { node, state, is_member, slots, .. } = line;
             if state != NodeState::Up && (is_member || slots > 0) {
@@ -267,6 +268,7 @@ impl Overview {
                 issues.push(format!("{node} is {} and owns {slots} slots{why}{hint}", describe(state)));
             }
         }
+
         for node in self.cell.storeless.keys() {
             let effect = "posts to its channels are rejected, and reads from its memory may be stale";
             issues.push(format!("{node} cannot reach the store: {effect}"));

@@ -46,9 +46,10 @@ pub fn serving_region<'a>(cluster: &'a ClusterView, me: &NodeId, slot: Slot) -> 
     let is_drained = cluster.is_drained_for(me, slot) || cluster.refuses_clients(me);
     let has_gateway =
         || available_gateways(cluster, slot).any(|node| *regions.region_of(node) == settings.region);
-    match is_drained && !has_gateway() {
-        true => cluster.next_region(&settings.region, &settings.next).unwrap_or(&settings.region),
-        false => &settings.region,
+    if is_drained && !has_gateway() {
+        cluster.next_region(&settings.region, &settings.next).unwrap_or(&settings.region)
+    } else {
+        &settings.region
     }
 }
 

@@ -64,6 +64,7 @@ impl Rebalancer {
         // The first layout that a node reads also counts the orders from before its start.
         self.is_ordered |= self.inputs.layout_version > 0 && layout.rebalances() > self.rebalances;
         self.rebalances = layout.rebalances();
+
         let degraded = cell.gray.keys().filter(|node| cell.members.contains(*node));
         let inputs = PlacementInputs {
             linked: cell.lives.clone(),
@@ -76,12 +77,14 @@ impl Rebalancer {
             self.inputs = inputs;
             self.stable_since = now;
         }
+
         if now.saturating_sub(self.stable_since) < HOLD_MIN && !self.is_ordered {
             return Vec::new();
         }
         if now < self.next_check && !self.is_ordered {
             return Vec::new();
         }
+
         let moved = |(slot, (owner, since)): (&Slot, &(Owner, Duration))| {
             let held = if self.is_ordered { HOLD_MIN } else { now.saturating_sub(*since) };
             view.plan_rebalance(*slot, owner, me, held)

@@ -142,6 +142,7 @@ impl HealthMonitor {
         self.unreachable_since = missed.map(since).collect();
         let slow_since = self.slower.as_ref().map_or(now, |(since, _)| *since);
         self.slower = comparison.slow_store().map(|slower| (slow_since, slower));
+
         match (self.current_reason(now), &mut self.period) {
             (Some(ailment), Some(period)) => {
                 *period = DegradedPeriod { reason: ailment, healthy_since: None }

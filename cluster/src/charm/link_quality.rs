@@ -48,6 +48,7 @@ impl LinkQuality {
         for peer in late {
             self.peers.entry(peer).or_default().late.insert(second);
         }
+
         for (peer, boot) in links {
             let history = self.peers.entry(peer.clone()).or_default();
             // Reset the history of a restarted peer: lateness while it died or started says nothing about the link.
@@ -65,12 +66,14 @@ impl LinkQuality {
             history.up = Some((*boot, now));
         }
         self.last_tick = now;
+
         let first = (second + 1).saturating_sub(WINDOW_SECONDS);
         self.peers.retain(|peer, history| {
             history.late = history.late.split_off(&first);
             history.restarted = history.restarted.filter(|renewed| *renewed >= first);
             links.contains_key(peer) || !history.late.is_empty()
         });
+
         links
             .keys()
             .filter(|peer| now < self.peers[*peer].probation_ends || self.is_bad(peer, links))

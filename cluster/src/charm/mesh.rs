@@ -54,17 +54,23 @@ impl Charm {
             self.host.spawn_critical("node records", sender.run());
             SparseMesh::default()
         });
+
         let gossip = self.gossip.view();
         let reporters = self.reports.reports_by(Roles::ALL);
         let state = &mut *records.state();
         self.check_recorded_peers(control, state, &gossip, links);
         self.track_unlinked(control, &mut mesh, state, &gossip, links);
+
         let stuck = self.view.load().nodes().stuck.clone();
-        let can_forward = |member: &&NodeId| match links.contains_key(*member) {
-            true => state.has_record(member) || !(reporters.contains_key(*member) || stuck.contains(*member)),
-            false => gossip.members.contains_key(*member) && !state.lost.contains(*member),
+        let can_forward = |member: &&NodeId| {
+            if links.contains_key(*member) {
+                state.has_record(member) || !(reporters.contains_key(*member) || stuck.contains(*member))
+            } else {
+                gossip.members.contains_key(*member) && !state.lost.contains(*member)
+            }
         };
         state.neighbours = self.choose_neighbours(self.members.iter().filter(can_forward).collect());
+
         state.neighbours.iter().for_each(|peer| _ = control.connect(peer));
         if state.neighbours.is_empty() {
             links.keys().for_each(|peer| _ = control.connect(peer));
@@ -101,6 +107,7 @@ impl Charm {
             } else if !record.is_introduced {
                 record.is_introduced = control.introduce(&identity.to_node(), identity.rank, record.roles);
             }
+
             if member.is_none() && !links.contains_key(node) {
                 return now.saturating_sub(*record.absent_since.get_or_insert(now)) < RECORD_EXPIRY;
             }
@@ -129,6 +136,7 @@ impl Charm {
         let unlinked = known.filter(|node| **node != self.me.id && !links.contains_key(*node));
         mesh.unlinked =
             unlinked.map(|node| (node.clone(), mesh.unlinked.get(node).copied().unwrap_or(now))).collect();
+
         state.lost.clear();
         let mut recent_losses = 0;
         for (node, since) in &mesh.unlinked {
@@ -138,6 +146,7 @@ impl Charm {
                 state.lost.insert(node.clone());
             }
             recent_losses += usize::from(was_linked && lasted < PARTITION_WINDOW);
+
             // A node that has run for a while and has no record is of an older build.
             let uptime_us = gossip
                 .members
@@ -149,6 +158,7 @@ impl Charm {
                 control.connect(node);
             }
         }
+
         if recent_losses > 1 {
             self.members.iter().for_each(|member| _ = control.connect(member));
         }
@@ -160,7 +170,13 @@ impl Charm {
         let me = &self.me.id;
         let cells = self.cell_map.cells();
         let next = candidates.iter().find(|member| **member > me).or(candidates.first()).copied();
-        let mut chosen: BTreeSet<&NodeId> = next.filter(|_| self.members.contains(me)).into_iter().collect();
+        let mut chosen: BTreeSet<&NodeId> = BTreeSet::new();
+        if self.members.contains(me)
+            && let Some(next) = next
+        {
+            chosen.insert(next);
+        }
+
         let seed = xxh3_64(me.as_str().as_bytes());
         candidates.sort_by_cached_key(|member| xxh3_64_with_seed(member.as_str().as_bytes(), seed));
         let mut covered: BTreeSet<_> = chosen.iter().map(|member| cells.get(*member)).collect();
@@ -236,6 +252,7 @@ impl Charm {
         if voters <= WITNESSED_MAX || !claims.iter().any(is_takeover) {
             return false;
         }
+
         view.voters().for_each(|voter| _ = control.connect(voter));
         let until = self.host.monotonic() + TICK;
         while self.host.monotonic() < until {
@@ -245,6 +262,7 @@ impl Charm {
             }
             self.host.sleep(MAJORITY_POLL).await;
         }
+
         claims.retain(|claim| !is_takeover(claim));
         true
     }

@@ -94,18 +94,23 @@ impl MoveHistory {
         if Arc::ptr_eq(&before, table) {
             return;
         }
+
         for slot in Slot::all() {
             let (Some(had), Some(has)) = (before.owner(slot), table.owner(slot)) else { continue };
             if had.node == has.node {
                 continue;
             }
+
             let from = had.node.id.clone();
             let to = has.node.id.clone();
-            let owner_state = match from == to {
-                true => PreviousOwnerState::Restarted,
-                false if is_drained_for(&from, slot) => PreviousOwnerState::Drained,
-                false => PreviousOwnerState::of(&from, cell),
+            let owner_state = if from == to {
+                PreviousOwnerState::Restarted
+            } else if is_drained_for(&from, slot) {
+                PreviousOwnerState::Drained
+            } else {
+                PreviousOwnerState::of(&from, cell)
             };
+
             let records = past.records.entry(slot).or_default();
             if records.len() == MOVES_PER_SLOT {
                 records.pop_front();

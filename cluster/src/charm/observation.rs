@@ -23,6 +23,7 @@ impl Charm {
         self.manage_connections(&mut links);
         let gateways = links.keys().filter(|peer| self.rpc.roles(peer).has(Role::Gateway));
         self.cell_map.update((&self.me, &self.members), gateways, (&self.gossip.view(), &layout));
+
         let regions = self.observe_regions();
         let (distant, near): (BTreeMap<_, _>, _) =
             links.clone().into_iter().partition(|(peer, _)| regions.is_distant(peer));
@@ -31,12 +32,14 @@ impl Charm {
             self.record_evidence(&late, loop_lag);
         }
         let bad = self.link_quality.tick(self.host.monotonic(), late, &near);
+
         // A node that cannot own slots is trusted about itself, but only in a few cases about other nodes.
         let [reports, by_gateways, by_all] = self.peer_reports(&links, &bad);
         self.ever_linked.extend(links.keys().cloned());
         let gone = self.dead_nodes(&links, &reports);
         let leaving = by_all.iter().filter(|(_, report)| report.is_leaving).map(|(node, _)| node.clone());
         let leaving = leaving.chain(self.is_leaving.then(|| self.me.id.clone())).collect();
+
         let store_takes = self.store_health.latency();
         let mut good = health::healthy_links(&self.me.id, (&near, &bad), &by_all);
         good.extend(distant.into_iter().chain(self.excused_links(&links, &layout)));
@@ -47,6 +50,7 @@ impl Charm {
         let reason = self.assess_health((loop_lag, store_takes), &good, (&reports, &by_home_gateways));
         let ailing = health::self_reported(reason.as_ref().map(|reason| (&self.me.id, reason)), &by_all);
         let stuck = self.stuck_members.tick(self.host.monotonic(), (&self.members, &links), &reports);
+
         let mut cell = CellView {
             lives: links,
             gone,
@@ -60,6 +64,7 @@ impl Charm {
         cell.gray = CellView { gone: cell.gone.clone(), ..CellView::starting(voters) }.accepted_degraded(
             health::with_relayed_reports((&self.me.id, &cell.lives), ailing.clone(), (&reports, &by_all)),
         );
+
         cell.storeless =
             peer_report::store_unreachable_since(storeless_since.map(|since| (&self.me.id, since)), &reports);
         // Nodes notice a store outage at different times.
@@ -67,6 +72,7 @@ impl Charm {
         cell.is_storeless_alone = is_storeless && peer_report::most_reach_store(&reports);
         let gateway = self.endpoint.url();
         self.observe_gateways(&mut cell, &gateway, reason.as_ref(), (&by_gateways, &layout));
+
         // A peer without a link to a stuck node cannot distinguish it from one that only this peer cannot reach.
         let gone: BTreeSet<NodeId> = cell.gone.keys().chain(&cell.stuck).cloned().collect();
         let is_reached = |peer: &&NodeId| !bad.contains(*peer) && !regions.is_remote(peer);

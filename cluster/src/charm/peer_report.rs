@@ -91,6 +91,7 @@ impl PeerReport {
         let gateway = self.gateway.to_string();
         let store_ms =
             self.store_takes.map_or(0, |takes| u32::try_from(takes.as_millis()).unwrap_or(u32::MAX));
+
         CellSight {
             gone,
             leaving,
@@ -102,6 +103,7 @@ impl PeerReport {
             storeless_since_us: self.storeless_since.unwrap_or_default(),
         }
     }
+
     pub(super) fn from_proto(report: CellSight) -> Self {
         let CellSight {
             gone,
@@ -113,6 +115,7 @@ impl PeerReport {
             store_ms,
             storeless_since_us,
         } = report;
+
         let ails = |CellAilment { node, ails: why, misses }| {
             Some((NodeId::parse(&node).ok()?, DegradedReport { why, misses: nodes(&misses) }))
         };
@@ -123,6 +126,7 @@ impl PeerReport {
         let reaches = nodes(&reaches);
         let store_takes = (store_ms > 0).then(|| Duration::from_millis(store_ms.into()));
         let storeless_since = (storeless_since_us > 0).then_some(storeless_since_us);
+
         Self {
             gone,
             missed,

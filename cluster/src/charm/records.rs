@@ -129,6 +129,7 @@ impl RecordState {
         } else if !sender.roles.has(Role::Channels) {
             return Err("only a node with the channels role may forward records");
         }
+
         let known = self.records.get(&identity.node);
         let age = |identity: &Identity, message: &NodeRecord| (identity.rank, identity.boot, message.version);
         if known.is_some_and(|known| age(&known.identity, &known.message) >= age(&identity, &message)) {
@@ -138,6 +139,7 @@ impl RecordState {
         {
             return Err("it is too large, or there are too many");
         }
+
         let earlier = known.filter(|known| known.identity.boot == identity.boot);
         if earlier.is_none()
             && let Some(exchange) = self.exchanges.get_mut(&identity.node)
@@ -145,6 +147,7 @@ impl RecordState {
             // The node may not have been listening before it published its first record.
             exchange.sent_own = (0, false);
         }
+
         self.changes += 1;
         let record = Record {
             roles: Roles::named(message.roles.iter().map(String::as_str)),
@@ -205,6 +208,7 @@ impl RecordState {
         let current: Vec<_> = self.records.iter().filter(|(_, record)| self.is_current(record)).collect();
         let without_me = current.iter().filter(|(_, record)| misses(record, me)).map(|(node, _)| *node);
         let troubled: BTreeSet<&NodeId> = without_me.chain(&self.lost).chain(bad).collect();
+
         let report = |(node, record): (&NodeId, &Record)| {
             let reached = troubled.iter().filter(|other| **other != node && !misses(record, other));
             let mut reaches: BTreeSet<NodeId> = reached.map(|other| NodeId::clone(other)).collect();
@@ -214,9 +218,10 @@ impl RecordState {
                 // An empty list would say nothing about the link to this node.
                 reaches.insert(node.clone());
             }
-            let report = match reaches.is_empty() {
-                true => record.report.clone(),
-                false => Arc::new(PeerReport { reaches, ..PeerReport::clone(&record.report) }),
+            let report = if reaches.is_empty() {
+                record.report.clone()
+            } else {
+                Arc::new(PeerReport { reaches, ..PeerReport::clone(&record.report) })
             };
             (node.clone(), record.roles, report)
         };

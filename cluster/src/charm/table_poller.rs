@@ -105,22 +105,21 @@ impl TablePoller {
             if crate::planted!(NewsOfSlotsKept) {
                 continue;
             }
+
             let began = self.host.monotonic();
             self.store_health.record_request(began, self.host.now_us());
             let read = self.read(first).await;
             let took = self.host.monotonic().saturating_sub(began);
+
             evidence.record_store_read(read.is_ok(), took);
-            match read.is_ok() {
-                true => {
-                    self.store_health.record_response();
-                    self.store_health.record_latency(took);
-                }
-                false if was_readable || took >= IMMEDIATE_FAILURE => {
-                    self.store_health.record_latency(took.max(FAILED_READ_LATENCY))
-                }
-                false => {}
+            if read.is_ok() {
+                self.store_health.record_response();
+                self.store_health.record_latency(took);
+            } else if was_readable || took >= IMMEDIATE_FAILURE {
+                self.store_health.record_latency(took.max(FAILED_READ_LATENCY));
             }
-            if let (Err(error), true) = (&read, was_readable) {
+
+            if was_readable && let Err(error) = &read {
                 tracing::warn!(%error, "cannot read the slot table");
             }
             was_readable = read.is_ok();

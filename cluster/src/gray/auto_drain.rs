@@ -93,6 +93,7 @@ impl AutoDrain {
         if verdicts.get(&self.own_cell) != Some(&Verdict::Healthy) {
             return None;
         }
+
         let has_recovered = |cell: &&CellId| {
             let relapses = self.drains.get(*cell).map_or(0, |drain| drain.relapses);
             let hold = self.undrain_after.saturating_mul(1 << relapses.min(DOUBLINGS_MAX));
@@ -101,6 +102,7 @@ impl AutoDrain {
         if let Some(cell) = orders.automatic.iter().chain(&orders.exempt).find(has_recovered) {
             return Some(Action::Undrain(cell.clone()));
         }
+
         // The other cells take over the work, so all of them must be healthy.
         let unwell: Vec<&CellId> = verdicts
             .iter()

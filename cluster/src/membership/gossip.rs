@@ -185,6 +185,7 @@ impl GossipTask {
         let datagrams = self.datagrams.clone();
         let ends = self.shutdown.clone();
         let mut left = pin!(ends.requested.notified());
+
         loop {
             let now = self.host.monotonic();
             let rest = self.timers.keys().next().map_or(IDLE_MAX, |(due, _)| due.saturating_sub(now));
@@ -201,6 +202,7 @@ impl GossipTask {
                 }
             };
             self.apply_effects(effects);
+
             let introduced = std::mem::take(&mut *self.introduced.lock());
             if !introduced.is_empty() {
                 let effects = self.swim.introduce(introduced.into_values().collect());

@@ -272,12 +272,14 @@ impl Swim {
             // changed.
             tracing::debug!(%error, "ignored a gossip message");
         }
+
         let EffectCollector { mut effects, down_notices, .. } = runtime;
         for (to, data) in down_notices {
             if !self.is_live_member(&to) {
                 effects.push(SwimEffect::Send { to: to.gossip, datagram: framed(GOSSIP, &data) });
             }
         }
+
         if let Some(target) = effects.iter().find_map(indirect_probe_target) {
             // One silent member is probably dead. Several different ones in a row suggest that the problem is this
             // node.

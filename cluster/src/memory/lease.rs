@@ -192,7 +192,10 @@ impl Lease {
     /// Raises the lease to this size, if there is room now.
     pub fn grow_to(&mut self, host: &Host, bytes: u64) -> Result<(), NoRoom> {
         let needed = bytes.saturating_sub(self.bytes);
-        let Some(budget) = host.memory().budget.get().filter(|_| needed > 0) else { return Ok(()) };
+        if needed == 0 {
+            return Ok(());
+        }
+        let Some(budget) = host.memory().budget.get() else { return Ok(()) };
         let resident = host.resident_bytes().unwrap_or(0);
 
         let mut leased = host.memory().leased.lock();

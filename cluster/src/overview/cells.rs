@@ -140,9 +140,12 @@ impl ClusterOverview {
         let is_drained = owner.is_some_and(|owner| self.cluster.is_drained_for(&owner.node.id, slot));
         let mut summary = self.overview.explain(slot, self.cluster.ring(), claim, is_drained);
         let cell = owner.map(|owner| owner.node.cell.clone());
-        if let Some(home) = home.filter(|_| self.cluster.has_several_cells()) {
+        if self.cluster.has_several_cells()
+            && let Some(home) = home
+        {
             summary.why.push(format!("the home of its block, {}, is {home}", slot.block()));
         }
+
         let applies = |target: &DrainTarget| match target {
             DrainTarget::Node(node) => summary.owner.as_ref() == Some(node),
             DrainTarget::Region(_) => false,
@@ -156,11 +159,13 @@ impl ClusterOverview {
             .map(|(target, drain)| format!("{}, so it may not own this slot", describe(target, drain)))
             .collect();
         summary.why.extend(drains);
+
         if let Some(target) = self.cluster.layout().overrides().get(&slot) {
             let by = if target.is_automatic { "an automatic move" } else { "an operator" };
-            let state = match summary.ring.as_ref() == Some(&target.node) {
-                true => "",
-                false => "; this is suspended, because that node accepts no slots or is not in the home cell",
+            let state = if summary.ring.as_ref() == Some(&target.node) {
+                ""
+            } else {
+                "; this is suspended, because that node accepts no slots or is not in the home cell"
             };
             summary.why.push(format!("{by} has assigned it to {}{state}", target.node));
         }
@@ -179,7 +184,8 @@ impl ClusterOverview {
     /// Returns the risk of unequal cells that all work. It is no issue, because scripts wait for issues to end, and
     /// this one lasts until a node is added.
     pub fn health_warning(&self) -> Option<String> {
-        self.majority_risk().filter(|_| self.has_only_unequal_cells(&self.faults()))
+        let risk = self.majority_risk()?;
+        self.has_only_unequal_cells(&self.faults()).then_some(risk)
     }
 
     fn has_only_unequal_cells(&self, faults: &[String]) -> bool {

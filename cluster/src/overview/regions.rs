@@ -69,6 +69,7 @@ pub fn health_issues(cluster: &ClusterView, me: &NodeId) -> Vec<String> {
             }));
         }
     }
+
     issues.extend(cluster.regions().misnamed_nodes().iter().map(|(node, region)| {
         format!(
             "{node} has node.region = {region}, but acts as part of {home}; correct its node.region, or set its \

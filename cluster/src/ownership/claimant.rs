@@ -153,10 +153,13 @@ pub fn plan(rows: &BTreeMap<Slot, Owner>, me: &Node, cell: &CellView, ring: &Rin
     for (slot, successor) in Slot::all().zip(placement.into_iter().map(Some).chain(std::iter::repeat(None))) {
         let owner = rows.next_if(|(of, _)| **of == slot).map(|(_, owner)| owner);
         match plan_slot(slot, owner, me, (cell, linked), successor) {
-            Ok(claim) => match owner.is_some_and(|owner| cell.gray.contains_key(&owner.node.id)) {
-                true => plan.yielded.push(claim),
-                false => plan.claims.push(claim),
-            },
+            Ok(claim) => {
+                if owner.is_some_and(|owner| cell.gray.contains_key(&owner.node.id)) {
+                    plan.yielded.push(claim);
+                } else {
+                    plan.claims.push(claim);
+                }
+            }
             Err(ClaimDenied::Ours { .. }) => {}
             Err(denied) => plan.denied.push((slot, denied)),
         }
@@ -248,6 +251,7 @@ pub async fn claim_slots(
     let at = |slot: Slot| usize::from(slot.number());
     let mut is_claimed = vec![false; SLOTS.into()];
     let mut last = ClaimantError::Contended { open: 0 };
+
     for round in 0..ROUNDS_MAX {
         if round > 1 {
             host.sleep(ROUND_BACKOFF * 2u32.pow(round - 2)).await;
@@ -260,6 +264,7 @@ pub async fn claim_slots(
             }
             rows => rows?,
         };
+
         // A starting node knows of no degraded nodes.
         let ClaimPlan { claims: wanted, denied, .. } = plan(&rows, me, cell, &ring);
         if wanted.is_empty() {
@@ -268,6 +273,7 @@ pub async fn claim_slots(
             let claimed = rows.iter().filter(ours).count();
             return Ok(Claimed { rows: rows.into_iter().collect(), claimed, denied });
         }
+
         last = ClaimantError::Contended { open: wanted.len() };
         wanted.iter().for_each(|claim| is_claimed[at(claim.slot)] = true);
         if let Err(error) = claim_all(claims, wanted).await {

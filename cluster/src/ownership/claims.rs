@@ -127,10 +127,12 @@ pub async fn try_join(
     first: &BTreeSet<NodeId>,
 ) -> Result<BTreeSet<NodeId>, ClaimsError> {
     let there = claims.enrol(MembershipChange::default()).await?;
-    let joins = match first.contains(me) {
-        true if there.is_empty() => first.clone(),
-        true if !there.contains(me) => [me.clone()].into(),
-        _ => BTreeSet::new(),
+    let joins = if !first.contains(me) || there.contains(me) {
+        BTreeSet::new()
+    } else if there.is_empty() {
+        first.clone()
+    } else {
+        [me.clone()].into()
     };
     let now = if joins.is_empty() {
         there

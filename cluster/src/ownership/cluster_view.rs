@@ -184,6 +184,10 @@ impl ClusterView {
     /// Returns the cells whose loss would leave the other live voters without a majority. An operator would have to
     /// drain such a cell after it is lost.
     pub fn critical_cells(&self) -> Vec<&CellId> {
+        if !self.has_several_cells {
+            return Vec::new();
+        }
+
         let voters = self.voters().count();
         let up = || self.voters().filter(|node| !self.nodes.gone.contains_key(*node));
         let is_critical = |cell: &&CellId| {
@@ -191,7 +195,7 @@ impl ClusterView {
             others == 0 || (others * 2 <= voters && voters > WITNESSED_MAX)
         };
         let cells: BTreeSet<&CellId> = up().filter_map(|node| self.cell_of(node)).collect();
-        cells.into_iter().filter(|_| self.has_several_cells).filter(is_critical).collect()
+        cells.into_iter().filter(is_critical).collect()
     }
 
     /// Returns whether both views lead to the same slot owners.
@@ -247,7 +251,8 @@ impl ClusterView {
             Some(owner) => self.nodes.owner_status(owner),
             None => (OwnerStatus::Up, false),
         };
-        let successor = self.ring.owner(slot).filter(|_| owner.is_some() || self.knows_all_cells());
+
+        let successor = if owner.is_some() || self.knows_all_cells() { self.ring.owner(slot) } else { None };
         let loop_lag = self.nodes.loop_lag;
         forced_claim(&ClaimView {
             me,
@@ -318,11 +323,14 @@ impl RingInputs<'_> {
         if !self.has_several_cells || crate::planted!(RingIgnoresCells) {
             return Ring::new(candidates.into_iter().cloned()).with_overrides(self.layout, self.cells);
         }
+
         let mut capacities = BTreeMap::<CellId, CellCapacity>::new();
         for (node, cell) in self.cells.iter().filter(|(node, _)| self.members.contains(*node)) {
             let capacity = capacities.entry(cell.clone()).or_default();
             capacity.members += 1;
-            capacity.takers.extend(candidates.contains(&node).then(|| node.clone()));
+            if candidates.contains(&node) {
+                capacity.takers.insert(node.clone());
+            }
         }
         Ring::of_cells(&capacities, self.layout).with_overrides(self.layout, self.cells)
     }

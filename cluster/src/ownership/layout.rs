@@ -188,10 +188,12 @@ impl Layout {
 }
 
 fn parse_drain(row: &LayoutDrain) -> Option<(DrainTarget, Drain)> {
-    let target = match row.is_node {
-        true => DrainTarget::Node(NodeId::parse(&row.target).ok()?),
-        false if row.is_region => DrainTarget::Region(RegionId::parse(&row.target).ok()?),
-        false => DrainTarget::Cell(CellId::parse(&row.target).ok()?),
+    let target = if row.is_node {
+        DrainTarget::Node(NodeId::parse(&row.target).ok()?)
+    } else if row.is_region {
+        DrainTarget::Region(RegionId::parse(&row.target).ok()?)
+    } else {
+        DrainTarget::Cell(CellId::parse(&row.target).ok()?)
     };
     let origin = if row.is_automatic { DrainOrigin::Automatic } else { DrainOrigin::Operator };
     let percent = u8::try_from(row.percent).unwrap_or(FULL).min(FULL);

@@ -230,15 +230,17 @@ impl Rpc {
         let (answer, answered) = oneshot::channel();
         // Register the call before sending it, because the response may arrive immediately.
         self.waiting().insert(number, PendingCall { peer: peer.clone(), answer });
-        let sent = match self.0.breakers.allows(peer, service, self.0.host.monotonic()) {
-            true => self
-                .send(peer, class, service, What::Call(Call { number, service, body }))
-                .map_err(CallError::from),
-            false => Err(CallError::Hangs),
+
+        let sent = if self.0.breakers.allows(peer, service, self.0.host.monotonic()) {
+            self.send(peer, class, service, What::Call(Call { number, service, body }))
+                .map_err(CallError::from)
+        } else {
+            Err(CallError::Hangs)
         };
         if sent == Err(CallError::NotSent(LinkError::Down)) {
             self.note_loss(peer);
         }
+
         let guard = PendingCallGuard { rpc: self.clone(), number };
         let peer = peer.clone();
         async move {
@@ -396,6 +398,7 @@ impl LinkReader {
                     self.peers.insert(peer.clone(), Peer { assembly, permits, roles });
                     self.rpc.0.traffic.set_link(&peer, self.rpc.0.links.cells(&peer));
                     self.rpc.0.regions.link_up(&peer, self.rpc.0.links.location(&peer));
+
                     let mut registry = self.rpc.registry();
                     let linked = LinkedPeer { boot, roles };
                     registry.services.values().for_each(|offer| offer.service.peer(&peer, Some(linked)));
@@ -408,6 +411,7 @@ impl LinkReader {
                     self.rpc.0.traffic.set_link(&peer, None);
                     self.rpc.0.regions.link_down(&peer, self.rpc.0.host.monotonic());
                     self.rpc.fail_pending_calls(&peer);
+
                     let mut registry = self.rpc.registry();
                     registry.up.remove(&peer);
                     registry.services.values().for_each(|offer| offer.service.peer(&peer, None));
@@ -417,6 +421,7 @@ impl LinkReader {
                 LinkEvent::Frame { from, class, payload } => self.frame(&from, class, payload),
             }
         }
+
         let waiting = std::mem::take(&mut *self.rpc.waiting());
         waiting.into_values().for_each(|waiting| _ = waiting.answer.send(Err(CallError::Lost)));
     }
@@ -449,6 +454,7 @@ impl LinkReader {
         let to = from.clone();
         let end = move |end: CallEnd, body: Bytes| What::Answer(Answer { number, end: end.into(), body });
         let guard = self.peers.get(from).and_then(|peer| peer.permits.clone().try_acquire_owned().ok());
+
         // A response that cannot be sent is lost: its link is failing or its queue is full. If it is too large for any
         // link, the caller is notified.
         let answer = move |what| {
@@ -463,6 +469,7 @@ impl LinkReader {
                 let _ = rpc.send(&to, class, service, What::Answer(lost));
             }
         };
+
         match (self.rpc.service(service, from, roles), guard) {
             (None, _) => answer(end(CallEnd::NotServed, Bytes::new())),
             (_, None) => answer(end(CallEnd::Busy, Bytes::new())),

@@ -55,7 +55,10 @@ impl PeerComparison<'_> {
     /// Returns the latencies if store reads are slow here but not on most other nodes. Only members are compared:
     /// gateways may be far from the store by design, and do not write.
     pub(super) fn slow_store(&self) -> Option<StoreLatencies> {
-        let here = self.store_latency.filter(|_| self.is_member(self.me))?;
+        if !self.is_member(self.me) {
+            return None;
+        }
+        let here = self.store_latency?;
         let mut others: Vec<Duration> =
             self.by_members.values().filter_map(|report| report.store_takes).collect();
         others.sort_unstable();

@@ -113,6 +113,7 @@ pub fn forced_claim(view: &ClaimView<'_>) -> Result<Claim, ClaimDenied> {
         if owner.node.id == view.me.id && !crate::planted!(OwnSlotsNotTaken) {
             return Ok(claim());
         }
+
         let owner = || owner.node.id.clone();
         if view.owner_seen == OwnerStatus::Up && !crate::planted!(SlotsOfTheLivingTaken) {
             return Err(ClaimDenied::OwnerUp { owner: owner() });
@@ -121,6 +122,7 @@ pub fn forced_claim(view: &ClaimView<'_>) -> Result<Claim, ClaimDenied> {
             return Err(ClaimDenied::OneObserver { owner: owner() });
         }
     }
+
     if view.successor != Some(&view.me.id) {
         return Err(ClaimDenied::NotSuccessor { successor: view.successor.cloned() });
     }

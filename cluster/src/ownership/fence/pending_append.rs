@@ -172,6 +172,7 @@ impl PendingAppend {
         if head.batch == batch || (crate::planted!(RefusalTakenForSuccess) && head.tail > tail) {
             return AppendStep::Acknowledge;
         }
+
         if let ClaimStatus::Lost { epoch } = claim_status {
             return AppendStep::StepDown { epoch };
         }
@@ -184,6 +185,7 @@ impl PendingAppend {
                 _ => {}
             }
         }
+
         if head.tail < tail {
             return AppendStep::Diverged { believed: tail, found: head.tail };
         }

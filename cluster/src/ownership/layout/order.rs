@@ -208,10 +208,12 @@ impl Layout {
         {
             return Err(OrderRefused::Exempt { cell: cell.clone() });
         }
+
         self.drains.insert(target.clone(), drain);
         if self.drains.len() > DRAINS_MAX {
             return Err(OrderRefused::TooMany);
         }
+
         let takes_all = |node: &NodeId| {
             let cell = self.cells.get(node);
             !self.is_drained(node, cell) && cell.is_none_or(|cell| self.percent(cell) == 0)
@@ -223,9 +225,10 @@ impl Layout {
             DrainTarget::Region(_) => context.regions.iter().any(takes_clients),
             _ => context.available.iter().any(takes_all),
         };
-        match has_successor || crate::planted!(LastCellDrained) {
-            true => Ok(()),
-            false => Err(OrderRefused::Last { target: target.clone() }),
+        if has_successor || crate::planted!(LastCellDrained) {
+            Ok(())
+        } else {
+            Err(OrderRefused::Last { target: target.clone() })
         }
     }
 
@@ -239,6 +242,7 @@ impl Layout {
                 percent: FULL,
             });
         }
+
         for (with, stored) in &self.drains {
             let is_cell = matches!(with, DrainTarget::Cell(_));
             let conflicts = match (with == target, drain.origin, stored.origin) {
@@ -280,6 +284,7 @@ impl Layout {
             }
             _ => {}
         }
+
         let Some(stored) = self.drains.remove(target) else {
             check_known(target, context)?;
             return Err(OrderRefused::NotDrained { target: target.clone() });

@@ -185,8 +185,11 @@ impl Links for MemoryLinks {
     fn send(&self, peer: &NodeId, class: Priority, payload: Bytes) -> Result<(), LinkError> {
         let mut network = self.network.lock();
         let alive = network.ends.get(&self.node.id).is_some_and(|end| end.node == self.node);
+        if !alive {
+            return Err(LinkError::Down);
+        }
         let own = (self.node.id.clone(), peer.clone());
-        let side = network.sides.get_mut(&own).filter(|_| alive).ok_or(LinkError::Down)?;
+        let side = network.sides.get_mut(&own).ok_or(LinkError::Down)?;
         side.lane.push(class, payload)?;
         network.pump(&own.0, &own.1);
         Ok(())

@@ -130,6 +130,7 @@ impl LinkState {
         if self.closing.has_sent_last {
             return None;
         }
+
         let envelopes = self.pick();
         if !envelopes.is_empty() || self.has_queued() {
             self.mark_used(now);
@@ -140,6 +141,7 @@ impl LinkState {
         if envelopes.is_empty() && !beat && !self.owes_credit() {
             return None;
         }
+
         self.inbound.iter_mut().for_each(|inward| inward.granted = inward.consumed);
         self.seq_out += 1;
         self.last_sent = now;
@@ -148,6 +150,7 @@ impl LinkState {
         let held_ms = u32::try_from(held.as_millis()).unwrap_or(u32::MAX);
         let seq = self.seq_out;
         let acked_seq = self.seq_in;
+
         let is_idle = self.may_close && now.saturating_sub(self.last_used) >= IDLE_AFTER;
         let is_last = self.closing.has_received_last || (is_idle && self.closing.is_peer_idle);
         self.closing.has_sent_last = is_last;
@@ -237,6 +240,7 @@ impl LinkState {
             }
             out.granted = credit;
         }
+
         let mut frames = Vec::with_capacity(batch.envelopes.len());
         for envelope in batch.envelopes {
             let class = class_of(envelope.class()).ok_or(ProtocolViolation::Frame)?;
@@ -250,6 +254,7 @@ impl LinkState {
             }
             frames.push((class, envelope.payload));
         }
+
         self.seq_in = expected;
         self.last_received = now;
         if !frames.is_empty() {
