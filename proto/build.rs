@@ -20,10 +20,12 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "peer.proto",
         "store.proto",
     ];
+
     let out = PathBuf::from(env::var("OUT_DIR")?);
     let set = protox::compile(files, ["schema"])?;
     let bytes = set.encode_to_vec();
     fs::write(out.join("descriptor.bin"), &bytes)?;
+
     prost_build::Config::new()
         .skip_protoc_run()
         .bytes([
@@ -36,6 +38,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         ])
         .file_descriptor_set_path(out.join("descriptor.bin"))
         .compile_fds(set)?;
+
     pbjson_build::Builder::new()
         .register_descriptors(&bytes)?
         .ignore_unknown_fields()

@@ -248,6 +248,7 @@ impl v1::ServerFrame {
             }
             _ => return,
         };
+
         for body in events.iter_mut().filter_map(|event| event.body.as_mut()) {
             match body {
                 Body::Created(e) => e.kind = e.kind() as i32,

@@ -29,7 +29,10 @@ pub enum KeyError {
 /// section 5.7 (48 bits of Unix milliseconds).
 pub fn time_us(key: &str) -> Option<Micros> {
     // Require the hyphens. An nginx request id is 16 random bytes in hex, and 1 in 16 would otherwise parse as a v7.
-    let uuid = uuid::Uuid::try_parse(key).ok().filter(|_| key.len() == UUID_CHARS)?;
+    if key.len() != UUID_CHARS {
+        return None;
+    }
+    let uuid = uuid::Uuid::try_parse(key).ok()?;
     (uuid.get_version_num() == 7).then(|| {
         let bytes = uuid.as_bytes();
         let ms = bytes[..6].iter().fold(0u64, |ms, b| (ms << 8) | u64::from(*b));
