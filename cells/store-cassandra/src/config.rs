@@ -96,6 +96,7 @@ impl Config {
         if let Some((_, rule)) = rules.into_iter().find(|(holds, _)| !holds) {
             return Err(OpenError::Setting(rule.to_owned()));
         }
+
         Address::parse(&self.url).map_err(|why| {
             OpenError::Setting(format!(
                 "cassandra.url (--store): {why}; the format is {SCHEME}HOST:PORT[,HOST:PORT]/KEYSPACE"
@@ -140,15 +141,17 @@ impl Address {
 }
 
 fn with_port(host: &str) -> Result<String, String> {
-    let (name, port) = match host.rsplit_once(':').filter(|_| !host.ends_with(']')) {
-        Some((name, port)) => (name, port.parse().ok().filter(|port| *port != 0)),
-        None => (host, Some(DEFAULT_PORT)),
+    let (name, port) = match host.rsplit_once(':') {
+        Some((name, port)) if !host.ends_with(']') => (name, port.parse().ok().filter(|port| *port != 0)),
+        _ => (host, Some(DEFAULT_PORT)),
     };
     let is_name = !name.is_empty()
         && !name.contains(char::is_whitespace)
         && name.contains(':') == name.starts_with('[');
-    let port = port.filter(|_| is_name).ok_or_else(|| format!("{host:?} is not a host with a port"))?;
-    Ok(format!("{name}:{port}"))
+    match port {
+        Some(port) if is_name => Ok(format!("{name}:{port}")),
+        _ => Err(format!("{host:?} is not a host with a port")),
+    }
 }
 
 #[cfg(test)]

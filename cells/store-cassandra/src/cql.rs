@@ -90,9 +90,10 @@ fn table_options() -> String {
 
 /// Adapts a statement of a migration to ScyllaDB, whose new tables would ignore `gc_grace_seconds`.
 pub(crate) fn for_scylla(statement: String) -> String {
-    match statement.ends_with(&table_options()) {
-        true => statement + " AND tombstone_gc = {'mode': 'timeout'}",
-        false => statement,
+    if statement.ends_with(&table_options()) {
+        statement + " AND tombstone_gc = {'mode': 'timeout'}"
+    } else {
+        statement
     }
 }
 

@@ -43,6 +43,7 @@ impl Database {
         let timeout = config.limits().timeout;
         let mut profile = ExecutionProfile::builder().build().into_handle();
         let client_id = format!("{:016x}{}", host.entropy().next_u64(), users::SCHEMA_MARK);
+
         let mut builder = SessionBuilder::new()
             .known_nodes(&address.hosts)
             .custom_identity(users::identity(&address.keyspace, &client_id))
@@ -58,6 +59,7 @@ impl Database {
             let password = tls::read_text("password_file", &config.password_file)?;
             builder = builder.user(&config.username, password.trim_end_matches(['\r', '\n']));
         }
+
         let hosts = address.hosts.join(", ");
         let session = match host.timeout(SETUP_TIMEOUT, Box::pin(builder.build())).await {
             Ok(session) => session.map_err(|error| connection_error(hosts, &error))?,
@@ -65,6 +67,7 @@ impl Database {
         };
         let datacenter = local_datacenter(&session, &config.datacenter)?;
         profile.map_to_another_profile(execution_profile(&datacenter, timeout));
+
         let session = Arc::new(session);
         Ok(Self {
             host: host.clone(),

@@ -147,7 +147,7 @@ impl Prepared {
         run: impl Fn(&'a RegisterStatements) -> BoxFuture<'a, Result<T, StatementError>>,
     ) -> Result<T, StatementError> {
         let is_head = register == Register::Head;
-        let fenced = self.fenced_head.get().filter(|_| is_head);
+        let fenced = if is_head { self.fenced_head.get() } else { None };
         let rejection = match run(fenced.unwrap_or(&self.registers[&register])).await {
             Err(error @ StatementError::Rejected(_)) if is_head && fenced.is_none() => error,
             result => return result,

@@ -101,6 +101,7 @@ impl CassandraStore {
     pub fn new(host: Host, statements: Arc<dyn Statements>, limits: Limits) -> Self {
         let write_bytes_max = statements.write_bytes_max().unwrap_or(usize::MAX).min(WRITE_BYTES_MAX);
         let gate = Gate::new(host.clone(), statements, limits);
+
         let for_selects = gate.clone();
         let for_gets = gate.clone();
         let select = move |select: Select| -> StoreFuture<Arc<Vec<Row>>> {
@@ -111,6 +112,7 @@ impl CassandraStore {
             let gate = for_gets.clone();
             Box::pin(async move { Ok(gate.run("get", |to| to.get(get)).await?) })
         };
+
         Self(Arc::new(Shared {
             selects: Coalescer::new(host.clone(), select),
             gets: Coalescer::new(host.clone(), get),

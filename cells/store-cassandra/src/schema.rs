@@ -82,9 +82,11 @@ pub struct NodeReport {
 impl Report {
     /// Fails unless acknowledged writes survive a power failure, or the configuration accepts that they may not.
     pub(crate) fn require_durability(&self, config: &Config) -> Result<(), OpenError> {
-        match self.durability_risk().filter(|_| !config.accept_periodic_commit_log) {
-            Some((risk, remedy)) => Err(OpenError::NotDurable(risk, remedy)),
-            None => Ok(()),
+        match self.durability_risk() {
+            Some((risk, remedy)) if !config.accept_periodic_commit_log => {
+                Err(OpenError::NotDurable(risk, remedy))
+            }
+            _ => Ok(()),
         }
     }
 
@@ -126,6 +128,7 @@ impl Report {
                 self.keyspace, self.schema_version
             ));
         }
+
         let silent = self.nodes.iter().filter(|node| node.commit_log.is_none());
         warnings.extend(
             silent.map(|node| format!("database node {} did not report its commit log mode", node.address)),
@@ -167,6 +170,7 @@ impl Database {
         if exists && replicas == 0 {
             return Err(OpenError::NoReplicas { keyspace, datacenter });
         }
+
         let nodes: Vec<_> = self.nodes().into_iter().map(|node| self.node_report(node)).collect();
         let nodes = join_all(nodes).await;
         let schema_version = self.schema_version().await?;
@@ -243,7 +247,9 @@ impl Database {
             tables.map_err(during("list the keyspace's tables"))?.into_iter().map(|(name,)| name).collect();
         let has = |table: &str| tables.iter().any(|name| name == table);
         // The lock's table is always the first one to be created.
-        if let Some(table) = tables.first().filter(|_| !has(cql::LOCK_TABLE)) {
+        if !has(cql::LOCK_TABLE)
+            && let Some(table) = tables.first()
+        {
             return Err(OpenError::ForeignKeyspace { keyspace: self.keyspace.clone(), table: table.clone() });
         }
         if !has(cql::VERSION_TABLE) {

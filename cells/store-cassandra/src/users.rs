@@ -43,23 +43,29 @@ impl Database {
     }
 
     async fn client_ids(&self) -> (BTreeSet<String>, Vec<String>) {
-        let (drivers, options) = match self.is_scylla() {
-            true => (cql::DRIVERS_SCYLLA, cql::CLIENTS_SCYLLA),
-            false => (cql::DRIVERS_CASSANDRA, cql::CLIENTS_CASSANDRA),
+        let (drivers, options) = if self.is_scylla() {
+            (cql::DRIVERS_SCYLLA, cql::CLIENTS_SCYLLA)
+        } else {
+            (cql::DRIVERS_CASSANDRA, cql::CLIENTS_CASSANDRA)
         };
         let name = application_name(&self.keyspace);
+
         let mut others = BTreeSet::new();
         let mut silent = Vec::new();
         for node in self.nodes() {
             let listed = self.query::<(Option<String>, Option<String>)>(on_node(drivers, &node), ()).await;
             let mut clients = listed.unwrap_or_default();
             // A node that lists its clients lists at least this one.
-            silent.extend(clients.is_empty().then(|| node.address.to_string()));
+            if clients.is_empty() {
+                silent.push(node.address.to_string());
+            }
+
             // Older builds of Waggle leave the driver's name unchanged.
             let listed = self.query::<(Option<BTreeMap<String, String>>,)>(on_node(options, &node), ()).await;
             for mut options in listed.into_iter().flatten().filter_map(|(options,)| options) {
                 clients.push((options.remove("APPLICATION_NAME"), options.remove("CLIENT_ID")));
             }
+
             let ids = clients
                 .into_iter()
                 .filter(|client| client.0.as_ref() == Some(&name))

@@ -132,6 +132,7 @@ impl CassandraStore {
                 .record(of_partition(claims::partition(slot)), keys::number(slot.number().into()))
                 .await?;
         }
+
         let mut writes = Writes::default();
         let mut last = None;
         let previous = {
@@ -153,12 +154,14 @@ impl CassandraStore {
             }
             previous
         };
+
         let Some((minute, overflows)) = last else { return Ok(()) };
         self.write(writes).await?;
         if let Some(known) = self.0.slots.lock().get_mut(&slot).filter(|known| known.minute == minute) {
             known.listed.insert(log.clone());
             known.has_pointer |= overflows;
         }
+
         // The slot's number spreads the deletions over the day.
         let period = |minute: u64| (minute + u64::from(slot.number())) / PRUNE_MINUTES;
         if previous > 0
@@ -214,6 +217,7 @@ impl CassandraStore {
             };
             let select = of_slot(slot).between(first, last, FIRST_PAGE_ROWS);
             store.scan(Select { descending: true, ..select }, visit).await?;
+
             for select in overflows.selects(slot) {
                 let visit = |partition: &Partition, row: &Row| {
                     logs.extend(parse(partition, row)?.1);
@@ -247,6 +251,7 @@ impl CassandraStore {
                 Ok(rows.len() < count)
             };
             store.scan(of_slot(slot).between(first, u64::MAX, FIRST_PAGE_ROWS), visit).await?;
+
             let mut overflowed = 0;
             for mut select in overflows.selects(slot) {
                 select.from = select.from.max(from.clone());
@@ -273,6 +278,7 @@ impl CassandraStore {
     ) -> Result<ListPage<ChangeKey, LogId>> {
         from.retain(|slot, _| after.as_ref().is_none_or(|((last, _), _)| slot >= last));
         let limit = rows_max(limit);
+
         let mut rows = Vec::new();
         let mut slots = from.into_iter();
         // A busy slot fills the page. Quiet ones are read more and more at a time.
@@ -325,6 +331,7 @@ impl CassandraStore {
             used.into_keys().map(|slot| self.active_logs(slot, 0, u64::MAX, LAST_ACTIVE_MINUTES)).collect();
         let mut logs: BTreeSet<LogId> = all(reads).await?.into_iter().flatten().collect();
         logs.retain(|log| Some(log) > after.as_ref());
+
         // A log is listed before its first append, so it may have no head. Such a log takes no room in the page.
         let limit = limit.min(ACTIVE_ROWS_MAX);
         let mut rows = Vec::new();

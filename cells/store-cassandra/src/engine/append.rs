@@ -36,6 +36,7 @@ impl CassandraStore {
         let name = keys::log_name(&append.log);
         self.0.gate.check_closed()?;
         let turn = Arc::new(self.0.locks.turn(Register::Head, &name).await);
+
         let mut previous = self.0.heads.lock().get(log).cloned();
         // A version identifies its head, so the condition is checked here, and the swap compares only the version.
         if !fits(append, previous.as_ref()) {
@@ -44,12 +45,14 @@ impl CassandraStore {
                 return Ok(outcome);
             }
         }
+
         for _ in 0..ATTEMPTS_MAX {
             let refused = match self.attempt(append, &name, &mut previous, &turn).await? {
                 Attempt::Applied => return Ok(Appended::Applied),
                 Attempt::Closed => continue,
                 Attempt::Outdated(refused) => refused,
             };
+
             // The append that came first may have been an earlier try of this one.
             let version = previous.as_ref().map(LogHead::version);
             previous = self.settle_in_turn(log).await.map_err(unknown)?;
@@ -89,6 +92,7 @@ impl CassandraStore {
                 None => return Ok(Attempt::Outdated(None)),
             }
         }
+
         let Some(writer) = self.0.journals.writer(head.journal) else { return Ok(Attempt::Closed) };
         entry.head.journal = head.journal;
         entry.head.attachment = head.attachment;
@@ -113,6 +117,7 @@ impl CassandraStore {
             let condensed = has_outbox(append).then(|| outbox::add(append, previous, &mut redo));
             seal_at(&keys::redo_location(name, head.position()), condensed.as_ref().unwrap_or(&redo))
         };
+
         // A committed append whose writes the database rejects would block its log for ever.
         if sealed.len() > self.0.redo_bytes_max
             || redo.writes.iter().any(|write| write.key.len() > keys::KEY_BYTES_MAX)
@@ -126,6 +131,7 @@ impl CassandraStore {
         let erased = redo.redacted.iter().chain(redo.revised.iter().flat_map(|revision| &revision.seqs));
         let reads = self.read_events(log, erased.copied());
         reads.await?;
+
         Box::pin(self.list_as_active(append.slot, log, append.epoch, fence::minutes(append))).await?;
         let opens_bucket = previous.is_none_or(|previous| previous.bucket != head.bucket);
         Ok((JournalEntry { log: name.to_owned(), head, redo: sealed, opens_bucket }, redo))
@@ -144,6 +150,7 @@ impl CassandraStore {
         let record = seal_at(name.as_bytes(), &head);
         let to = Versioned { version: head.position(), record, redo: sealed };
         let swap = Swap { register: Register::Head, key: name.clone(), expected, to };
+
         self.0.host.fault(FaultPoint::StoreCommit);
         let is_applied = match self.0.gate.run("swap", |statements| statements.swap(swap)).await {
             Ok(is_applied) => is_applied,
@@ -162,6 +169,7 @@ impl CassandraStore {
         if !is_applied {
             return Ok(Attempt::Outdated(Some(numbered)));
         }
+
         self.0.host.fault(FaultPoint::StoreCommitted);
         planted!(MarkerBeforeWrites).then(|| self.complete(&numbered));
         self.apply(log, head.position(), redo, Writes::default()).await.map_err(unknown)?;

@@ -89,7 +89,7 @@ impl CassandraStore {
         let mut writes = Writes::default();
         rows.iter().for_each(|(hash, row)| writes.index_token(hash, row));
         self.write(writes).await?;
-        Ok(rows.pop().filter(|_| more).map(|(hash, _)| hash))
+        Ok(if more { rows.pop().map(|(hash, _)| hash) } else { None })
     }
 
     async fn mark_migrated(self, (): ()) -> Result<()> {

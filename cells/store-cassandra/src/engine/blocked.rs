@@ -44,6 +44,7 @@ impl CassandraStore {
             Err(error) if *error == StoreError::Busy || self.0.gate.check_closed().is_err() => return,
             Err(error) => error,
         };
+
         if logs.len() >= LOGS_MAX {
             logs.pop_first();
         }
@@ -55,6 +56,7 @@ impl CassandraStore {
         if now < failures.last + FAILURE_INTERVAL {
             return;
         }
+
         failures.count = failures.count.saturating_add(1);
         failures.last = now;
         if failures.count == FAILURES_MAX {

@@ -88,6 +88,7 @@ impl CassandraStore {
             }
         }
         self.write(writes).await?;
+
         if let Part::Log(log) = part {
             let mut writes = Writes::default();
             for (partition, row) in redo::compile_rows(log, &events, &views) {
@@ -100,6 +101,7 @@ impl CassandraStore {
                 self.write_marker(log, &head).await?;
             }
         }
+
         for (partition, claims) in slots {
             let add = |stored: &mut SlotRows, _| stored.rows.extend(claims.rows.clone());
             self.update(Register::Slots, &partition.to_string(), add).await?;
@@ -133,6 +135,7 @@ impl CassandraStore {
             );
         }
         self.write(writes).await?;
+
         if buckets.iter().zip(0u64..).any(|(bucket, number)| bucket.first_seq != number * BUCKET_ROWS + 1) {
             Box::pin(self.move_keys(log, base, buckets, last.head.tail)).await?;
         }
@@ -142,6 +145,7 @@ impl CassandraStore {
                 self.write(Writes::progress(log, base, name, first)).await?;
             }
         }
+
         Ok(Some(LogHead {
             head: last.head.clone(),
             bucket: buckets.len() as u32 - 1,

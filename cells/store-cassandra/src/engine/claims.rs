@@ -64,6 +64,7 @@ impl CassandraStore {
             if new == old {
                 return Ok(result);
             }
+
             let version = expected.unwrap_or(0) + 1;
             let to = Versioned { version, record: seal_at(key.as_bytes(), &new), redo: Vec::new() };
             let swap = Swap { register, key: key.to_owned(), expected, to };
@@ -73,6 +74,7 @@ impl CassandraStore {
                 Err(Failure::Sent(_)) if unknown_swaps + 1 < UNKNOWN_SWAPS_MAX => unknown_swaps += 1,
                 Err(failure) => return Err(failure.into()),
             }
+
             let longest = (BACKOFF_STEP * attempt).as_micros() as u64;
             self.0.host.sleep(Duration::from_micros(self.0.host.entropy().below(longest))).await;
         }
@@ -158,13 +160,11 @@ impl Claims for CassandraStore {
                 row.layout = Some(next.clone());
                 return Ok(true);
             }
-            match may_be_applied {
-                // A later layout may have been built on this one.
-                true if stored.version > next.version => {
-                    Err(StoreError::Unknown("the layout changed again".into()))
-                }
-                _ => Ok(may_be_applied && stored == next),
+            // A later layout may have been built on this one.
+            if may_be_applied && stored.version > next.version {
+                return Err(StoreError::Unknown("the layout changed again".into()));
             }
+            Ok(may_be_applied && stored == next)
         };
         Box::pin(async move { store.update(Register::Cell, CELL, replace).await.flatten().map_err(failed) })
     }

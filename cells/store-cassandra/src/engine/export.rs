@@ -152,6 +152,7 @@ impl CassandraStore {
                 }
             }
         };
+
         let ranges = cursor.ranges(log, purpose);
         let mut chunker = Chunker::default();
         // Most partitions of items are empty, so they are read together.
@@ -175,6 +176,7 @@ impl CassandraStore {
                 }
             }
         }
+
         let mut page = chunker.take();
         page.extend(Box::pin(self.last_rows(log, &cursor, purpose)).await?);
         Ok((page, None))
@@ -211,6 +213,7 @@ impl CassandraStore {
                 _ => rows.push((stored.key.clone(), parse(at, stored)?)),
             }
         }
+
         let reads: Vec<_> = hashes.iter().map(|hash| self.token(hash)).collect();
         for (row, hash) in all(reads).await?.into_iter().zip(hashes) {
             rows.extend(row.map(|row| (keys::text(&hash), Row::Token(hash, row))));
@@ -220,7 +223,9 @@ impl CassandraStore {
         let mut replies: Vec<MessageRow> = all(reads).await?.into_iter().flatten().collect();
         replies.sort_by_key(|row| row.us);
         rows.extend(replies.into_iter().map(|row| (keys::number(row.us), Row::View(ViewWrite::Reply(row)))));
-        let from = page.last().filter(|_| page.len() >= range.limit).map(|last| keys::after(&last.key));
+
+        let from =
+            if page.len() >= range.limit { page.last().map(|last| keys::after(&last.key)) } else { None };
         Ok((rows, from.map(|from| Select { from, ..range }).filter(|rest| rest.from < rest.before)))
     }
 
@@ -243,6 +248,7 @@ impl CassandraStore {
             let row = self.record(keys::global(Table::Workspace, 0u64), keys::text(id.as_str())).await?;
             rows.extend(row.map(|row| Row::View(ViewWrite::Workspace(row))));
         }
+
         let newest = &cursor.head;
         let first = cursor.first;
         let mut entries = self.entries(log, newest.first_us, usize::MAX).await?.into_iter();
@@ -253,6 +259,7 @@ impl CassandraStore {
                 return Err(at.damaged(&keys::number(first), "it or a later event is missing"));
             }
         }
+
         let mut buckets = Vec::new();
         let mut head = newest.head.clone();
         for number in (0..=newest.bucket).rev() {

@@ -91,12 +91,14 @@ impl Gate {
                 permit.ok().and_then(Result::ok).ok_or_else(busy)?
             }
         };
+
         let successes = self.health.lock().successes;
         metrics::counter!("waggle_cassandra_statements_total", "kind" => kind).increment(1);
         let result = self.host.timeout(self.timeout, send(&*self.statements)).await.unwrap_or_else(|_| {
             let waited = self.timeout.as_millis();
             Err(StatementError::Unreachable(format!("the database did not respond within {waited} ms")))
         });
+
         match &result {
             Ok(_) => self.succeeded(),
             Err(error) => {

@@ -94,9 +94,10 @@ impl CassandraStore {
     /// Like [`Self::settle_any`] with a serial read, for a caller that has the log's turn.
     pub(super) async fn settle_in_turn(&self, log: &LogId) -> Result<Option<LogHead>, StoreError> {
         let Some(head) = Box::pin(self.read_head(log, ReadMode::Serial)).await? else { return Ok(None) };
-        match head.is_attached() {
-            true => self.0.heads.lock().replace(log, &head),
-            false => self.repair(log, &head).await?,
+        if head.is_attached() {
+            self.0.heads.lock().replace(log, &head);
+        } else {
+            self.repair(log, &head).await?;
         }
         Ok(Some(head))
     }
@@ -107,6 +108,7 @@ impl CassandraStore {
         let cached = self.0.heads.lock().get(log).map_or(0, LogHead::position);
         let head = self.current_head(log, mode).await?;
         let (tail, position) = head.as_ref().map_or((0, 0), |head| (head.head.tail, head.position()));
+
         let applied = match &head {
             Some(head) if cached == position || head.is_vacant() || head.is_attached() => position,
             Some(head) if self.is_below_watermark(head).await? => position,
@@ -119,12 +121,14 @@ impl CassandraStore {
                 .record::<LogRow>(keys::of_log(Table::Log, log, bucket_of(tail + 1)), keys::number(tail + 1));
             reached = reached.max(position + u64::from(next.await?.is_some()));
         }
+
         if reached <= position {
             if let Some(head) = head.as_ref().filter(|head| applied == position && !head.is_attached()) {
                 self.0.heads.lock().insert(log, head);
             }
             return Ok(head);
         }
+
         // The marker or the row may belong to an append that followed the read of the head.
         let newer = self.current_head(log, mode).await?.filter(|head| head.position() >= reached);
         let why = format!("it is missing or outdated, because the log has reached position {reached}");
@@ -164,6 +168,7 @@ impl CassandraStore {
         if self.0.heads.lock().covers(log, head) {
             return Ok(());
         }
+
         let name = keys::log_name(log);
         let position = head.position();
         let redo = match self.read_redo(&name, position).await? {
@@ -184,6 +189,7 @@ impl CassandraStore {
                 }
             }
         };
+
         if let Some(redo) = redo {
             let redo = outbox::expand(redo).map_err(|why| Register::Head.damaged(&name, why))?;
             Box::pin(self.apply(log, position, redo, Writes::default())).await?;

@@ -87,9 +87,10 @@ impl Writes {
 
 impl CassandraStore {
     pub(super) async fn read_workspace(self, id: WorkspaceId) -> Result<Option<WorkspaceRow>> {
-        let partition = match self.check_migrated().await? {
-            true => keys::of_workspace(Table::Workspace, &id),
-            false => keys::global(Table::Workspace, 0u64),
+        let partition = if self.check_migrated().await? {
+            keys::of_workspace(Table::Workspace, &id)
+        } else {
+            keys::global(Table::Workspace, 0u64)
         };
         self.record(partition, keys::text(id.as_str())).await
     }
@@ -172,6 +173,7 @@ impl CassandraStore {
                 from = from.max(keys::number(first));
                 let select =
                     Select { from: from.clone(), ..partition.clone().between(first, last, DUE_FIRST_ROWS) };
+
                 let mut passed = 0;
                 let visit = |partition: &Partition, row: &Row| {
                     let parsed = keys::parse_number_and_text(&row.key);
@@ -181,11 +183,15 @@ impl CassandraStore {
                     // A few rows of other slots cost less than a new query.
                     if let Err(following) = slots.binary_search(&slot) {
                         passed += 1;
-                        next = slots.get(following).copied().filter(|_| passed == DUE_FIRST_ROWS / 2);
+                        next =
+                            if passed == DUE_FIRST_ROWS / 2 { slots.get(following).copied() } else { None };
                         return Ok(next.is_none());
                     }
+
                     let at_us = partition.open::<Progress>(row).map_or(ALWAYS, |entry| entry.position);
-                    found.extend((at_us <= until_us).then_some((log, at_us)));
+                    if at_us <= until_us {
+                        found.push((log, at_us));
+                    }
                     Ok(found.len() < count)
                 };
                 store.scan(select, visit).await?;

@@ -259,6 +259,7 @@ impl CassandraStore {
         if !batch.may_hold(log) {
             return Ok(());
         }
+
         // A log whose own rows cannot be written fails here, without making others wait for the turn.
         self.complete_in(log, id, batch.number).boxed().await?;
         let _turn = self.0.locks.turn(Register::Cell, &key).await;
@@ -267,6 +268,7 @@ impl CassandraStore {
             if !batch.may_hold(log) {
                 return Ok(());
             }
+
             let mut others = self.read_entries(id, batch.number).await?;
             others.retain(|entry| {
                 entry.log != keys::log_name(log) && batch.logs.contains(&hash_of(&entry.log))
@@ -279,6 +281,7 @@ impl CassandraStore {
             if self.keep_only(id, &batch, unwritten.into_iter().flatten().collect()).boxed().await? {
                 return Ok(());
             }
+
             // Another process has removed appends first.
             let (_, batch) = self.register(Register::Cell, &key, ReadMode::Serial).await?;
             self.0.journals.remember_closed(id, batch);

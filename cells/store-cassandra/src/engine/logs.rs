@@ -35,6 +35,7 @@ impl CassandraStore {
                 Ok(events) => return Ok(LogPage { events, first: first.clamp(1, tail + 1), tail }),
                 Err(missing) => missing,
             };
+
             // Retention raises the first seq before it deletes rows.
             first = self.progress(log, LOG_FIRST).await?.position;
             if first <= missing {
@@ -59,12 +60,15 @@ impl CassandraStore {
             let end = last.min((u64::from(bucket_of(next)) + 1) * BUCKET_ROWS);
             let rows = (end - next + 1) as usize;
             let select = keys::of_log(Table::Log, log, bucket_of(next)).between(next, end, rows);
+
             let visit = |partition: &Partition, row: &Row| {
                 let row: LogRow = partition.open(row)?;
                 let Some(event) = row.event.filter(|event| event.seq == next) else { return Ok(false) };
                 bytes += event.encoded_len();
                 is_full = bytes > LOG_PAGE_BYTES && !events.is_empty();
-                events.extend((!is_full).then_some(event));
+                if !is_full {
+                    events.push(event);
+                }
                 next += 1;
                 Ok(!is_full && next <= end)
             };

@@ -59,9 +59,10 @@ impl CassandraStore {
             page.rows.push(row);
             Ok(page.missing() > 0)
         };
-        match is_bounded {
-            true => self.scan_large_rows(select, visit).await?,
-            false => self.scan(select, visit).await?,
+        if is_bounded {
+            self.scan_large_rows(select, visit).await?;
+        } else {
+            self.scan(select, visit).await?;
         }
         Ok(page.missing() == 0)
     }
@@ -134,6 +135,7 @@ impl CassandraStore {
         if from_us > to_us {
             return Ok(Vec::new());
         }
+
         let (first, last) = self.buckets_between(log, from_us, to_us).await?;
         let mut counter = ReactionCounter::default();
         for bucket in self.skip_dropped(log, first, last).await?..=last {
@@ -147,6 +149,7 @@ impl CassandraStore {
             };
             let select = keys::of_log(Table::Reaction, log, bucket).between(from_us, to_us, PAGE_ROWS_MAX);
             self.scan(select, visit).await?;
+
             reactions.sort_unstable();
             reactions.into_iter().for_each(|((us, name, user), seq)| counter.add(us, &name, user, seq));
         }

@@ -19,6 +19,7 @@ impl CassandraStore {
         {
             return Ok(());
         }
+
         let mut messages = BTreeSet::new();
         let mut names = Erasures::new();
         let mut files = BTreeMap::<String, Vec<u64>>::new();
@@ -35,6 +36,7 @@ impl CassandraStore {
             }
             after = page.events.last().map_or(tail, |last| last.seq);
         }
+
         let stamp = stamp(head.position(), Phase::Retention);
         self.erase(log, names, stamp, Writes::default()).await?;
         for us in messages {

@@ -82,12 +82,14 @@ pub fn compile(append: &Append, previous: Option<&LogHead>) -> Redo {
         }
         compiler.event(log, append.bucket, &append.batch.0, event);
     }
+
     if previous.is_none_or(|previous| previous.bucket != append.bucket) {
         let Event { seq: first_seq, us: first_us, .. } = append.events[0];
         let previous = previous.map(|previous| previous.head.clone());
         let entry = DirectoryEntry { bucket: append.bucket, first_seq, first_us, previous };
         compiler.put(keys::whole_log(Table::Directory, log), keys::number(first_us), &entry);
     }
+
     let write = |Partition { table, scope, part }, key, value, before| RedoWrite {
         table: table as u32,
         scope,
@@ -106,6 +108,7 @@ pub fn compile(append: &Append, previous: Option<&LogHead>) -> Redo {
         write(all.partition, all.from, Vec::new(), all.before)
     });
     let mut redo = Redo { writes: rows.chain(ranges).chain(emptied).collect(), ..Redo::default() };
+
     for (seq, current) in erasures.into_iter().filter(|(seq, _)| (1..=append.tail).contains(seq)) {
         match (current, redo.revised.iter_mut().find(|known| Some(&known.content) == current)) {
             (None, _) => redo.redacted.push(seq),
@@ -195,6 +198,7 @@ fn locate(log: &LogId, view: View, name: RowName) -> Option<(Partition, Vec<u8>)
         RowName::Only if view == View::Due => (0, keys::text(&keys::log_name(log))),
         RowName::Only => (0, keys::text(log.workspace.as_str())),
     };
+
     let partition = match view {
         View::Message => keys::of_log(Table::Message, log, part),
         View::Thread => keys::of_log(Table::Thread, log, part),
@@ -227,9 +231,10 @@ impl CassandraStore {
                 let why = format!("its last append writes table {table}, which only a newer version knows");
                 return Err(Register::Head.damaged(&keys::log_name(log), why));
             };
-            let (mut stamp, change) = match before.is_empty() {
-                true => (stamp(position, Phase::Rows), Change::Put(Row { key, value })),
-                false => (stamp(position, Phase::RangeDeletes), Change::DeleteRange { from: key, before }),
+            let (mut stamp, change) = if before.is_empty() {
+                (stamp(position, Phase::Rows), Change::Put(Row { key, value }))
+            } else {
+                (stamp(position, Phase::RangeDeletes), Change::DeleteRange { from: key, before })
             };
             // The workspace's log creates a conversation's row. Every write of the conversation's own log replaces it.
             if is_creation(log, table)
@@ -242,6 +247,7 @@ impl CassandraStore {
             }
             writes.add(Partition { table, scope, part }, stamp, change);
         }
+
         let mut erasures: Erasures = redo.redacted.iter().map(|seq| (*seq, None)).collect();
         for Revision { seqs, content } in &redo.revised {
             erasures.extend(seqs.iter().map(|seq| (*seq, Some(content))));

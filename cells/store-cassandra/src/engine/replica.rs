@@ -112,6 +112,7 @@ impl CassandraStore {
         if previous.as_ref().is_some_and(|now| !now.is_vacant() && Some(&now.head) != seen.as_ref()) {
             return Err(reset_outdated(log));
         }
+
         let head = vacated(previous.as_ref());
         if head.extent > 0 || self.has_conversation_row(log).await? {
             self.vacate(log, previous.as_ref(), &head).await?;
@@ -121,6 +122,7 @@ impl CassandraStore {
             self.delete_rows(log, &head).boxed().await?;
             self.replace_head(log, Some(&head), &LogHead { extent: 0, ..vacated(Some(&head)) }).await?;
         }
+
         let mut after = None;
         let mut more = matches!(log.channel, ChannelId::Workspace(_));
         while more {
@@ -188,6 +190,7 @@ impl CassandraStore {
         }
         own.into_iter().for_each(|at| writes.add(at, stamp, Change::DeletePartition));
         writes.add(keys::whole_log(Table::Progress, log), head.base, Change::DeletePartition);
+
         // Every scan of the schedules passes a removed one until it expires, so none is written without need.
         let (index, key) = due_entry(log);
         if self.due(log).await != Ok(DueRow::default())
@@ -195,6 +198,7 @@ impl CassandraStore {
         {
             writes.add(keys::of_due(log), stamp, removal(&keys::log_name(log)));
         }
+
         match &log.channel {
             ChannelId::Conversation(_) => {}
             ChannelId::User(_) => {
@@ -237,6 +241,7 @@ impl CassandraStore {
         if rows.is_empty() || previous.as_ref().is_some_and(|previous| !previous.is_vacant()) {
             return Ok(());
         }
+
         let mut events = Vec::new();
         let mut views = Vec::new();
         let mut buckets = Vec::new();
@@ -255,6 +260,7 @@ impl CassandraStore {
                 _ => return Err(unsupported()),
             }
         }
+
         let mut vacant = vacated(previous.as_ref());
         let creations = self.creations(log, &views).await?;
         let own = stamp(vacant.base, Phase::Rows);
@@ -266,9 +272,11 @@ impl CassandraStore {
             let step = if at.table == Table::ReplyOf { &mut pointers } else { &mut writes };
             step.add(at, stamp, Change::Put(row));
         }
+
         self.write(pointers).await?;
         self.replace_head(log, previous.as_ref(), &vacant).await?;
         self.write(writes).await?;
+
         let Some(mut head) = self.import_buckets(log, vacant.base, &buckets).await? else { return Ok(()) };
         head.extent = vacant.extent;
         self.list_as_active(home_slot(log), log, head.head.epoch, vec![now_us / MINUTE_US]).boxed().await?;

@@ -30,6 +30,7 @@ impl CassandraStore {
         )
         .await?;
         let Some(head) = head else { return Ok(0) };
+
         let oldest_kept = (head.bucket as usize + 1).saturating_sub(keep.max(1));
         let mut new_first = first;
         if oldest_kept > first.bucket as usize {
@@ -44,6 +45,7 @@ impl CassandraStore {
                 self.write(Writes::progress(log, head.base, LOG_FIRST, new_first)).await?;
             }
         }
+
         if deleted.position < new_first.position {
             let mut writes = Writes::default();
             for bucket in deleted.bucket..new_first.bucket {
@@ -62,6 +64,7 @@ impl CassandraStore {
             self.write(writes).await?;
             self.write(Writes::progress(log, head.base, LOG_DELETED, new_first)).await?;
         }
+
         Box::pin(self.erase_old_versions(log, &head)).await?;
         Ok((new_first.bucket - first.bucket) as usize)
     }
@@ -76,11 +79,13 @@ impl CassandraStore {
         let (Some(head), Some(entry), Some(last_us)) = (head, entry.first(), before_us.checked_sub(1)) else {
             return Ok(0);
         };
+
         // Without the marker, a reader could repeat the last append after the deletions have been purged.
         self.write_marker(log, &head).await?;
         if head.head.last_us < before_us || head.is_attached() {
             self.clear_redo(log, &head).await?;
         }
+
         let boundary = entry.bucket.min(head.bucket);
         let mut messages = 0;
         for bucket in first.bucket..=boundary {
@@ -111,6 +116,7 @@ impl CassandraStore {
             Ok(true)
         };
         self.scan(expired(Table::Message, FIRST_PAGE_ROWS), count).await?;
+
         let mut parents = BTreeSet::new();
         let mut newest_reply = Vec::new();
         let collect = |partition: &Partition, row: &Row| {
@@ -120,6 +126,7 @@ impl CassandraStore {
         };
         self.scan(expired(Table::ReplyOf, PAGE_ROWS_MAX), collect).await?;
         let has_reactions = !self.records::<ReactionRow>(expired(Table::Reaction, 1), 1).await?.is_empty();
+
         // The threads go first, because only `reply_of` leads to them.
         let mut writes = Writes::default();
         for parent_us in &parents {
@@ -127,6 +134,7 @@ impl CassandraStore {
             writes.add(keys::of_log(Table::Thread, log, *parent_us), stamp, replies);
         }
         self.write(writes).await?;
+
         let mut writes = Writes::default();
         for (table, has_rows) in [
             (Table::Message, messages > 0),

@@ -140,6 +140,7 @@ impl CassandraStore {
         // A bound may come from a client. No stored key is this long, so shortening it selects the same rows.
         select.from.truncate(keys::KEY_BYTES_MAX + 1);
         select.before.truncate(keys::KEY_BYTES_MAX + 1);
+
         while select.limit > 0 && select.from < select.before {
             self.0.gate.check_closed()?;
             let rows = self.0.selects.read(select.clone()).await?;
@@ -148,7 +149,11 @@ impl CassandraStore {
                     return Ok(());
                 }
             }
-            match rows.last().filter(|_| rows.len() >= select.limit) {
+
+            if rows.len() < select.limit {
+                break;
+            }
+            match rows.last() {
                 None => break,
                 Some(last) if select.descending => select.before.clone_from(&last.key),
                 Some(last) => select.from = keys::after(&last.key),

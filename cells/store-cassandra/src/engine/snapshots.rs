@@ -46,13 +46,14 @@ impl CassandraStore {
     ) -> Result<ActivationSnapshot> {
         let followed = head.map_or(0, |head| head.head.followed);
         // A log without a head has neither keys nor buckets to read.
-        let head_for_keys = head.filter(|_| with_keys);
+        let head_for_keys = if with_keys { head } else { None };
         let keys_before = |distance: u32| -> StoreFuture<_> {
             match head_for_keys.and_then(|head| head.bucket.checked_sub(distance)) {
                 Some(bucket) => self.read_keys(log, bucket),
                 None => Box::pin(std::future::ready(Ok(Vec::new()))),
             }
         };
+
         let (older_keys, keys, directory, unfollowed, about) = try_join5(
             keys_before(1),
             keys_before(0),

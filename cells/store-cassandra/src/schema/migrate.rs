@@ -58,17 +58,20 @@ impl Database {
         if pending.is_empty() {
             return Ok(pending);
         }
+
         let report = self.check().await?;
         report.require_conditional_writes()?;
         let is_upgrade = pending[0].version > 1;
         if is_upgrade && let (older @ 1.., _) = Box::pin(self.older_users()).await {
             return Err(OpenError::OlderUsers(self.keyspace.clone(), older));
         }
+
         for statement in self.preparation().await? {
             if let Err(error) = self.change_schema(statement.clone()).await {
                 self.change_schema(report.fall_back_to_tablets(&statement, error)?).await?;
             }
         }
+
         let cql = cql::schema_cql(&self.keyspace);
         let holder = self.host.entropy().next_u64().cast_signed();
         self.lock(&cql.lock, holder).await?;
@@ -134,6 +137,7 @@ impl Database {
                     self.change_schema(statement).await?;
                 }
             }
+
             if version == INDEXED_VERSION {
                 // This may outlast the lock, and another process may then complete the step.
                 Box::pin(self.build_indexes(is_upgrade)).await?;
@@ -142,6 +146,7 @@ impl Database {
                 let store = Box::pin(self.engine()).await?;
                 Box::pin(store.enable_journals()).await.map_err(during("enable the journals"))?;
             }
+
             if version >= INDEXED_VERSION && self.schema_version().await? >= version {
                 continue;
             }

@@ -39,7 +39,8 @@ impl Database {
             self.query::<(Option<bool>,)>(local(cql::GUARDED_TABLES_SCYLLA), (self.keyspace.clone(),));
         let is_guarded = tables.await.is_ok_and(|tables| tables.contains(&(Some(true),)));
         let write = self.size(node, "commitlog_segment_size_in_mb").await.map(|segment| segment / 2);
-        (write, self.size(node, "large_cell_fail_threshold_mb").await.filter(|_| is_guarded))
+        let value = self.size(node, "large_cell_fail_threshold_mb").await;
+        (write, if is_guarded { value } else { None })
     }
 }
 
@@ -51,11 +52,10 @@ impl Report {
 
     /// Returns the settings for which a starting node warns, and `store check` fails.
     pub(super) fn risks(&self) -> Vec<String> {
-        let (write, value) = match self.is_scylla {
-            true => ("half of commitlog_segment_size_in_mb", "large_cell_fail_threshold_mb"),
-            false => {
-                ("max_mutation_size, or half of commitlog_segment_size", "column_value_size_fail_threshold")
-            }
+        let (write, value) = if self.is_scylla {
+            ("half of commitlog_segment_size_in_mb", "large_cell_fail_threshold_mb")
+        } else {
+            ("max_mutation_size, or half of commitlog_segment_size", "column_value_size_fail_threshold")
         };
         let mut risks = Vec::from_iter(self.login_risk());
         for node in &self.nodes {

@@ -56,7 +56,10 @@ impl Report {
         error: OpenError,
     ) -> Result<String, OpenError> {
         let is_enforced = error.to_string().contains("tablets_mode_for_new_keyspaces");
-        let statement = statement.strip_suffix(cql::WITHOUT_TABLETS).filter(|_| is_enforced).ok_or(error)?;
+        if !is_enforced {
+            return Err(error);
+        }
+        let statement = statement.strip_suffix(cql::WITHOUT_TABLETS).ok_or(error)?;
         let with_tablets = Self { tablets: true, ..self.clone() };
         with_tablets.require_conditional_writes().map_err(|_| OpenError::TabletsEnforced)?;
         Ok(statement.to_owned())

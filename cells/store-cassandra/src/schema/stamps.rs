@@ -34,7 +34,9 @@ impl Database {
         for &table in Table::ALL {
             let name = cql::layout(table).name;
             let scan = self.scan_stamps(table, all_rows).await?;
-            report.partly_checked.extend((!scan.is_whole).then(|| name.to_owned()));
+            if !scan.is_whole {
+                report.partly_checked.push(name.to_owned());
+            }
             report.problems.extend(scan.example.map(|example| {
                 format!(
                     "table {name} has {} row(s) that another program wrote with its own timestamp, such as \
@@ -51,6 +53,7 @@ impl Database {
         let mut statement =
             Statement::new(cql::select_stamps(&self.keyspace, table)).with_page_size(PAGE_ROWS);
         statement.set_is_idempotent(true);
+
         let mut scan = Scan::default();
         let mut state = PagingState::start();
         while all_rows || scan.rows < SAMPLE_ROWS {
@@ -66,6 +69,7 @@ impl Database {
                         .get_or_insert_with(|| format!("('{scope}', {part}, 0x{})", hex::encode(key)));
                 }
             }
+
             match paging.into_paging_control_flow() {
                 ControlFlow::Continue(next) => state = next,
                 ControlFlow::Break(()) => return Ok(Scan { is_whole: true, ..scan }),

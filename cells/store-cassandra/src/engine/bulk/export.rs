@@ -56,6 +56,7 @@ impl Export {
                 self.push(Row::Token(hash, row)).await?;
             }
         }
+
         for partition in 0..Slot::all().count() as u16 / SLOTS_PER_PARTITION {
             let used = self.store.used_slots(partition).await?;
             let from = used.into_iter().map(|(slot, _)| (slot, 0)).collect();
@@ -70,11 +71,13 @@ impl Export {
                     break;
                 }
             }
+
             let claims = Claims::read(&self.store, partition).await;
             for (slot, row) in claims.map_err(|error| StoreError::Unavailable(error.to_string()))? {
                 self.push(Row::Slot(slot, row)).await?;
             }
         }
+
         let (_, cell) = self.store.register::<CellRow>(Register::Cell, CELL, ReadMode::Serial).await?;
         if cell == CellRow::default() { Ok(()) } else { self.push(Row::Cell(cell)).await }
     }

@@ -102,13 +102,15 @@ async fn run(host: Host, shared: Weak<Shared>, id: u64, mut requests: mpsc::Rece
     let mut is_empty = true;
     let mut due = Duration::ZERO;
     loop {
-        let first = match is_empty {
-            true => requests.recv().await,
-            false => host.timeout(IDLE_TIME, requests.recv()).await.unwrap_or(Some(None)),
+        let first = if is_empty {
+            requests.recv().await
+        } else {
+            host.timeout(IDLE_TIME, requests.recv()).await.unwrap_or(Some(None))
         };
         let (Some(first), Some(store)) = (first, shared.upgrade().map(CassandraStore)) else { break };
         let mut batches = vec![take_batch(&host, first, &mut requests, due).await];
         due = host.monotonic() + READ_STATE_INTERVAL;
+
         let mut is_usable = true;
         while is_usable && let Some((mut batch, mut waiters)) = batches.pop() {
             batch.entries.iter_mut().for_each(|entry| entry.head.batch = number + 1);
@@ -142,12 +144,14 @@ async fn run(host: Host, shared: Weak<Shared>, id: u64, mut requests: mpsc::Rece
                 Err(error) => report(waiters, &Err(error)),
             }
         }
+
         if !is_usable {
             requests.close();
             batches.into_iter().for_each(|(_, waiters)| report(waiters, &Ok(false)));
             break;
         }
     }
+
     requests.close();
     while let Some(request) = requests.recv().await {
         request.into_iter().for_each(|(_, waiter)| drop(waiter.outcome.send(Ok(false))));
@@ -186,6 +190,7 @@ async fn take_batch(
         if entries.len() == BATCH_APPENDS_MAX || bytes >= BATCH_BYTES_MAX {
             break;
         }
+
         next = match (requests.try_recv(), due.checked_sub(host.monotonic())) {
             (Ok(request), _) => request,
             (Err(_), Some(left)) if may_wait => {
@@ -206,6 +211,7 @@ impl CassandraStore {
         let to =
             Versioned { version: number, record, redo: seal_at(&keys::redo_location(&key, number), batch) };
         let swap = Swap { register: Register::Cell, key, expected: (number > 1).then(|| number - 1), to };
+
         self.0.host.fault(FaultPoint::StoreCommit);
         let mut unknown = None;
         for _ in 0..ATTEMPTS_MAX {
