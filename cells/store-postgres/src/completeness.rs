@@ -46,6 +46,7 @@ impl Tables {
         let parameters: Parameters<'_> =
             &[(&copy.bytes(), Type::BYTEA), (&heads.low, Type::BYTEA), (&heads.high, Type::BYTEA)];
         let rows = pool.query(&TABLES.replace("{schema}", &pool.schema), parameters).await?;
+
         let has_two_stores = rows.len() > 1;
         let row = only_row(rows)?;
         let has_logs: bool = row.try_get(1)?;
@@ -53,6 +54,7 @@ impl Tables {
         let has_state: bool = row.try_get(3)?;
         let has_history: bool = row.try_get(4)?;
         let has_writers: bool = row.try_get(5)?;
+
         // Each append writes to all three tables, and no deletion empties one while a log remains.
         let tables = [
             ("head", !has_head && (has_state || has_history)),

@@ -70,6 +70,7 @@ impl Connection {
         let connected = close.run_until_cancelled(Box::pin(config.connect(tls.clone()))).await;
         let connected = connected.ok_or(Failure::new(Cause::NoPrimary, "the primary has changed"))?;
         let (client, mut socket) = connected.map_err(Failure::of_login)?;
+
         let canceller = Canceller { token: client.cancel_token(), config, tls };
         let shared = Arc::new(Shared::default());
         let dropped = CancellationToken::new();
@@ -83,6 +84,7 @@ impl Connection {
             counted_by: None,
             _dropped: dropped.clone().drop_guard(),
         };
+
         let timer = host.clone();
         let serve = Box::pin(async move {
             // The driver yields a notice before it delivers the end of that statement's result. Without a client, it

@@ -134,6 +134,7 @@ impl Pool {
             let permits = self.current.lock().permits.clone();
             // The semaphore is closed when another primary is found.
             let Ok(permit) = permits.acquire_owned().await else { continue };
+
             let idle = {
                 let mut current = self.current.lock();
                 current.remove_closed();
@@ -150,6 +151,7 @@ impl Pool {
                 }
                 Err(failure) => failure,
             };
+
             if !self.current.lock().has_connections() {
                 if failure.cause != Cause::ConnectionLimit || self.host.monotonic() >= retry_until {
                     return Err(failure);
@@ -158,10 +160,12 @@ impl Pool {
                 self.host.sleep(LIMIT_RETRY_INTERVAL).await;
                 continue;
             }
+
             tracing::warn!(
                 cause = failure.text,
                 "cannot open another PostgreSQL connection; sharing the open ones"
             );
+            // Keeping the permit shrinks the pool for a while, so that callers wait for an open connection instead.
             let backoff = self.host.sleep(LOGIN_BACKOFF);
             self.host.spawn("postgres login backoff", async move {
                 backoff.await;

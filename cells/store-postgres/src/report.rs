@@ -76,6 +76,7 @@ impl Report {
             synchronous_standby_names: row.try_get("standby_names")?,
             ..Self::default()
         };
+
         let other_hosts = pool.other_hosts(row.try_get("started_us")?).await;
         let replication = Replication {
             names: StandbyNames::parse(&report.synchronous_standby_names),
@@ -84,7 +85,10 @@ impl Report {
         };
         report.standbys = i64::try_from(replication.standbys().count()).unwrap_or(i64::MAX);
         report.unverified = replication.unverified();
-        report.unverified.extend(pool.primary().withholds_timeline().then(|| NO_TIMELINE.to_owned()));
+        if pool.primary().withholds_timeline() {
+            report.unverified.push(NO_TIMELINE.to_owned());
+        }
+
         for (setting, risk) in [("fsync", FSYNC_OFF), ("full_page_writes", FULL_PAGE_WRITES_OFF)] {
             if !row.try_get::<_, bool>(setting)? {
                 report.add_unsafe_setting(pool, setting, risk);

@@ -134,10 +134,12 @@ impl Session {
             went_back: CancellationToken::new(),
             running: Arc::new(Semaphore::new(beside_writer)),
         });
+
         let writer = Writer::start(shared.clone()).await?;
         let went_back_s = writer.went_back_s();
         let (writes, queued_writes) = mpsc::channel(WAITING_MAX);
         pool.host.spawn_critical("postgres writer", writer.run(queued_writes));
+
         Ok(Self {
             reader: Reader::start(shared.clone()),
             shared,
@@ -260,6 +262,7 @@ impl Session {
                 }
             },
         };
+
         let written_by = || found.iter().flat_map(|found| &found.written_by);
         let has_all = |confirmed: &Confirmed| written_by().all(|id| confirmed.contains(*id));
         if !self.shared.status.lock().confirmed.as_ref().is_none_or(has_all) {
@@ -271,6 +274,7 @@ impl Session {
                 ))
             })?;
         }
+
         if self.shared.status.lock().attachments != attachments {
             return Err(StoreError::Unavailable("the primary changed during a read".into()));
         }

@@ -47,6 +47,7 @@ impl TlsOptions {
             (Some(file), _) => certificates(file)?,
             (None, _) => rustls_native_certs::load_native_certs().certs,
         };
+
         let provider = aws_lc_rs::default_provider();
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(trusted.clone());
@@ -61,6 +62,7 @@ impl TlsOptions {
                 roots,
                 algorithms,
             }));
+
         let mut config = match (&self.certificate, &self.key) {
             (None, None) => builder.with_no_client_auth(),
             (Some(chain), Some(file)) => {

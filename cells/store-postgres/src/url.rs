@@ -127,6 +127,7 @@ impl Address {
         let mut mode = None;
         let mut tls = TlsOptions::default();
         let mut for_driver = Vec::new();
+
         for pair in parts.query.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = split(pair, '=');
             match (decode(name).as_str(), decode(value).as_str()) {
@@ -151,6 +152,7 @@ impl Address {
                 _ => for_driver.push(pair.to_owned()),
             }
         }
+
         let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
         if !(1..=NAME_BYTES_MAX).contains(&schema.len()) || !schema.bytes().all(is_plain) {
             return Err(invalid("schema must have 1 to 63 lower-case letters, digits or underscores"));
@@ -165,9 +167,13 @@ impl Address {
 fn driver_config(parts: &Parts, query: &str) -> Result<tokio_postgres::Config, OpenError> {
     let defaults = format!("application_name=waggle&keepalives_idle={}", KEEPALIVE_IDLE.as_secs());
     let parsed = format!("postgres:///{}?{defaults}&{query}", parts.database).replace('@', "%40").parse();
-    let mut driver: tokio_postgres::Config = parsed.map_err(|error| match query.contains("password=") {
-        true => invalid(format!("a parameter is invalid; write it as {FORM}")),
-        false => invalid(format!("{}; write it as {FORM}", crate::error::with_causes(&error))),
+    let mut driver: tokio_postgres::Config = parsed.map_err(|error| {
+        if query.contains("password=") {
+            // The driver's error could quote a part of the password.
+            invalid(format!("a parameter is invalid; write it as {FORM}"))
+        } else {
+            invalid(format!("{}; write it as {FORM}", crate::error::with_causes(&error)))
+        }
     })?;
     let (user, password) = split(parts.login.unwrap_or_default(), ':');
     if !user.is_empty() {

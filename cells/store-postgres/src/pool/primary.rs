@@ -97,6 +97,7 @@ impl Pool {
             }
             return Ok(Role::Standby { is_behind });
         }
+
         let mut found = Primary { endpoint, started_us: row.try_get(1)?, ..Primary::default() };
         if row.try_get(3)? {
             match connection.query(&format!("SELECT * FROM {lineage}()"), &[]).await {
@@ -155,6 +156,7 @@ impl Pool {
         let known_since_us = self.current.lock().found_us;
         let probe = |at: usize| async move { (at, self.probe_within(at, limit).await) };
         let mut probes: FuturesUnordered<_> = (0..self.endpoints.len()).map(probe).collect();
+
         let mut primaries = Vec::new();
         let mut restored = Vec::new();
         let mut has_gone_back = false;
@@ -165,7 +167,9 @@ impl Pool {
                 Ok(Role::Primary { found, now_us }) if found.precedes(&known) => {
                     reasons.push(format!("{name}: {IS_REPLACED}"));
                     has_gone_back |= at == known.endpoint;
-                    restored.extend((found.started_us > known_since_us).then_some((found, now_us)));
+                    if found.started_us > known_since_us {
+                        restored.push((found, now_us));
+                    }
                 }
                 Ok(Role::Primary { found, now_us }) => {
                     let is_promoted = known.precedes(&found);
@@ -181,6 +185,7 @@ impl Pool {
                 Err(failure) => reasons.push(format!("{name}: {}", failure.text)),
             }
         }
+
         if primaries.is_empty() && has_gone_back {
             primaries = restored;
         }

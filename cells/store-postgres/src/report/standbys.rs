@@ -86,6 +86,7 @@ impl Replication<'_> {
                  archiver that connects does. {NAME_THE_STANDBYS}"
             ));
         }
+
         let unseen = self.synchronous_standbys().filter(|standby| standby.replays.is_none());
         let unseen: Vec<&str> = unseen.map(|standby| standby.name.as_str()).collect();
         if !unseen.is_empty() {
@@ -95,6 +96,7 @@ impl Replication<'_> {
                 unseen.join(", ")
             ));
         }
+
         if !self.names.is_empty() && self.synchronous_standbys().next().is_none() {
             sentences.push(
                 "cannot verify the standbys: no standby of synchronous_standby_names is connected, so writes may \

@@ -61,6 +61,7 @@ impl<'a> ReadCall<'a> {
             singles: BTreeMap::new(),
             count: 0,
         };
+
         let takes_singles = functions == Functions::Current && filter.value_max.is_none();
         for range in ranges {
             if takes_singles && range.is_single() {
@@ -73,6 +74,7 @@ impl<'a> ReadCall<'a> {
             }
             call.count += 1;
         }
+
         // The order of the keys is also that of their tables.
         call.lows.extend(call.singles.keys());
         for table in [Table::Head, Table::State] {

@@ -83,6 +83,7 @@ impl<'a> WriteCall<'a> {
                 }
             }
         }
+
         let mut call = Self::of_steps(steps.into_iter());
         for set in [heads, new, history] {
             set.into_values().for_each(|step| call.push_row(step));

@@ -74,6 +74,7 @@ impl Hosts {
             Some(port) => port.parse().map_err(|_| malformed("a port is no number"))?,
             None => DEFAULT_PORT,
         };
+
         let address = self.addresses.get(index).filter(is_given);
         if let Some(address) = address {
             driver.hostaddr(address.parse::<IpAddr>().map_err(|_| malformed("hostaddr is no IP address"))?);
@@ -85,6 +86,7 @@ impl Hosts {
             None => SOCKET_FOLDERS[1],
         };
         driver.host(host).port(port);
+
         let is_socket = host.starts_with('/') && address.is_none();
         if is_socket {
             // A server offers no TLS on its socket, so libpq ignores `sslmode` there.
