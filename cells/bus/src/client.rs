@@ -37,6 +37,7 @@ impl Valkey {
     async fn open(&self, inbox: Inbox) -> Result<Box<dyn BusConnection>, JobError> {
         let config = self.config.clone();
         let client = self.host.blocking(move || client(&config)).await.ok_or("the node is stopping")??;
+
         let receive = move |push: PushInfo| {
             if let (PushKind::Message, [Value::BulkString(name), Value::BulkString(message)]) =
                 (&push.kind, push.data.as_slice())
@@ -46,6 +47,7 @@ impl Valkey {
             }
             Ok::<(), Infallible>(())
         };
+
         // The caller has its own time limits.
         let options = AsyncConnectionConfig::new()
             .set_connection_timeout(None)
