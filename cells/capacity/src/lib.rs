@@ -184,12 +184,14 @@ fn gateway_demand(request: &Request) -> Demand {
     let posts = request.messages_per_second as f64;
     let connection_us =
         if request.mix.readers > 0 { measured::PRESENCE_US_PER_S } else { measured::CONNECTION_US_PER_S };
-    let (delivery_us, connect_us, connection_kib) = match request.no_tls {
-        true => (measured::DELIVERY_US, measured::CONNECT_US, measured::CONNECTION_KIB),
-        false => (measured::TLS_DELIVERY_US, measured::TLS_CONNECT_US, measured::TLS_CONNECTION_KIB),
+    let (delivery_us, connect_us, connection_kib) = if request.no_tls {
+        (measured::DELIVERY_US, measured::CONNECT_US, measured::CONNECTION_KIB)
+    } else {
+        (measured::TLS_DELIVERY_US, measured::TLS_CONNECT_US, measured::TLS_CONNECTION_KIB)
     };
     let post_us =
         request.members as f64 * delivery_us + request.mix.scale(measured::DAY_US) * GATEWAY_DAY_SHARE;
+
     let mut demand = Demand {
         cores: cores(posts, post_us) + cores(connections, connection_us),
         reconnect_cores: cores(connections / request.cells as f64 / RECONNECT_SECONDS, connect_us),
@@ -297,10 +299,10 @@ fn one_machine(request: &Request, demand: &Demand) -> Result<Tier, Impossible> {
     let tier = demand.on(1, 1);
     let cores = tier.cores_each;
     let memory_gib = tier.memory_gib_each.unwrap_or_default();
-    match cores > request.node_cores || memory_gib > request.node_memory_gib {
-        true => Err(Impossible::MachineTooSmall { cores, memory_gib }),
-        false => Ok(tier),
+    if cores > request.node_cores || memory_gib > request.node_memory_gib {
+        return Err(Impossible::MachineTooSmall { cores, memory_gib });
     }
+    Ok(tier)
 }
 
 fn search_nodes(request: &Request) -> Option<Tier> {
@@ -377,6 +379,7 @@ pub fn plan(request: Request) -> Result<Plan, Impossible> {
     let channel_nodes = channel_nodes(&request, &channel_demand(&request))?;
     let gateways = gateway_demand(&request).spread(&request);
     let search_nodes = search_nodes(&request);
+
     let warnings = warnings(&request, gateways.nodes + channel_nodes.nodes, gateways, store_nodes);
     let Request { history_years, average_percent, .. } = request;
     let disk = format!(
@@ -387,6 +390,7 @@ pub fn plan(request: Request) -> Result<Plan, Impossible> {
         notes.push("The embedded store is one process. If its machine is lost, all cells stop.".into());
     }
     notes.extend(warnings.clone());
+
     let tiers: Vec<Tier> = [gateways, channel_nodes, store_nodes].into_iter().chain(search_nodes).collect();
     let sum = |of: fn(&Tier) -> u64| -> u64 { tiers.iter().map(of).fold(0, u64::saturating_add) };
     Ok(Plan {

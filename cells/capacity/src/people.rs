@@ -128,6 +128,7 @@ pub fn lay_out(people: People, limits: Request) -> Result<Layout, Impossible> {
     } else {
         (channel_nodes(&request, &demand)?, Some(store_nodes(&request)?))
     };
+
     let warnings = warnings(&request, waggle_nodes.nodes, waggle_nodes, store_nodes.unwrap_or(waggle_nodes));
     let Request { messages_per_second, members, history_years, .. } = request;
     let assumptions = vec![
@@ -135,6 +136,7 @@ pub fn lay_out(people: People, limits: Request) -> Result<Layout, Impossible> {
         format!("Messages per second at the peak: {messages_per_second}. Recipients of each: {members}."),
         format!("Disk space is for {history_years} years of messages."),
     ];
+
     Ok(Layout {
         v: 1,
         people: people.count,
