@@ -58,6 +58,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
             attempt = 0;
             continue;
         };
+
         let mut named = 0;
         let is_other_region = shared.state().regions.current.is_some();
         let (ending, failure) = match outcome {
@@ -74,6 +75,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
             }
         };
         offline(&shared);
+
         // A gateway that is over its budget has not failed, and has said when and where to try again.
         let is_deferred =
             ending.close.as_ref().is_some_and(|close| close.code == CloseCode::TooManyConnections);
@@ -84,11 +86,13 @@ pub(super) async fn run(shared: Arc<Shared>) {
             }
             redirect(&shared, &close.address.unwrap_or_default());
         }
+
         let is_in_round = !is_deferred && choose_region(&shared, ending.welcomed);
         if !ending.welcomed && !is_deferred && !is_in_round {
             shared.state().last_failure = Some(failure);
             shared.changed.notify_waiters();
         }
+
         attempt = if ending.welcomed { 1 } else { attempt + u32::from(!is_in_round) };
         let base_ms = if is_in_round { 0 } else { shared.options.backoff_base_ms };
         let delay = |attempt| backoff::delay(base_ms, attempt, u64::from(named), jitter_seed);
@@ -232,6 +236,7 @@ async fn run_connection(shared: &Arc<Shared>, mut socket: Socket) -> ConnectionE
     if socket.send(message(&hello, options.form)).await.is_err() {
         return ConnectionEnd::default();
     }
+
     let (sink, stream) = socket.split();
     let mut ending = ConnectionEnd::default();
     tokio::select! {
@@ -280,6 +285,7 @@ async fn read(shared: &Arc<Shared>, mut stream: SplitStream<Socket>, ending: &mu
         while shared.state().is_backed_up() {
             shared.readable.notified().await;
         }
+
         let interval = match shared.state().limits.ping_interval_ms {
             0 => PING_INTERVAL_DEFAULT_MS,
             interval => interval,
@@ -295,6 +301,7 @@ async fn read(shared: &Arc<Shared>, mut stream: SplitStream<Socket>, ending: &mu
             }
             _ => continue,
         };
+
         let Ok(frame) = frame::decode_server(payload, shared.options.form) else { return };
         ending.welcomed |= matches!(frame.frame, Some(Answer::Welcome(_)));
         let effect = shared.state().handle_frame(frame);

@@ -142,7 +142,11 @@ impl ClientState {
         if let (Some(users), Some(answer)) = (&mut self.users, &frame.frame) {
             users.learn(answer);
         }
-        let steps = match frame.frame.filter(|_| re != PROBE_ID)? {
+
+        if re == PROBE_ID {
+            return None;
+        }
+        let steps = match frame.frame? {
             Answer::Profiles(_) => return None,
             Answer::Deliver(deliver) => self.receiver.deliver(&deliver.channel, deliver.events),
             Answer::Beacon(beacon) => {
@@ -173,6 +177,7 @@ impl ClientState {
             }
             answer => return self.on_response(re, answer),
         };
+
         for step in steps {
             self.step(step);
         }
@@ -196,6 +201,7 @@ impl ClientState {
         self.limits = welcome.limits.unwrap_or_default();
         self.activity.limits = self.limits;
         self.generation = Some(welcome.generation);
+
         for cut in &welcome.rewound {
             let remains =
                 |(channel, event): &(String, v1::Event)| *channel != cut.channel || event.seq <= cut.seq;
@@ -205,6 +211,7 @@ impl ClientState {
             self.receiver.truncate(&cursor.channel, cursor.seq);
         }
         self.start_channels(&welcome.following);
+
         if let Some(show) = &self.shown {
             self.outbox.push(Command::Show(show.clone()), None);
         }
