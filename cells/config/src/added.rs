@@ -81,10 +81,11 @@ impl Settings {
             let Some(Value::Table(keys)) = base.get(&section).cloned() else { continue };
             let (own, rest): (Table, Table) =
                 keys.into_iter().partition(|(key, _)| declared.get(key).is_some());
-            match rest.is_empty() {
-                true => base.remove(&section),
-                false => base.insert(section.clone(), rest.into()),
-            };
+            if rest.is_empty() {
+                base.remove(&section);
+            } else {
+                base.insert(section.clone(), rest.into());
+            }
             added.insert(section, own.into());
         }
         let message = |error: toml::de::Error| error.message().to_owned();

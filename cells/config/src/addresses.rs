@@ -23,11 +23,13 @@ impl Config {
         } else if !scanner.is_empty() && !is_socket_path(scanner) {
             *scanner = complete("files.scanner", scanner, LOOPBACK, Some(CLAMD_PORT))?;
         }
+
         if !cluster.is_clustered() {
             return Ok(());
         }
         let own = resolve("cluster.listen", &cluster.listen)?;
         cluster.listen = own.to_string();
+
         let host = own.ip().to_string();
         let port = Some(own.port()).filter(|port| *port != 0);
         let advertised = [
@@ -71,6 +73,7 @@ pub(super) fn complete(
         Some(("" | "*", port)) => ("0.0.0.0", port.parse().ok()),
         Some((host, port)) => (host, port.parse().ok()),
     };
+
     let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
     let is_name = !host.is_empty() && host.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
     // An IPv6 address may end in the `%ZONE` of an interface.

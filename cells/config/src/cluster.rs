@@ -65,6 +65,7 @@ impl Cluster {
         if node.has_role(WITNESS_ROLE) {
             return Ok(());
         }
+
         let is_missing = |role: &str| !node.has_role(role) && (role != "store" || !has_database);
         if !self.is_clustered() {
             if let Some(missing) = ROLES.iter().find(|role| is_missing(role)) {
@@ -82,6 +83,7 @@ impl Cluster {
                 None => Ok(()),
             };
         }
+
         for member in self.members.iter().chain(Some(&self.store).filter(|store| !store.is_empty())) {
             NodeId::parse(member).map_err(|e| format!("cluster: {member:?}: {e}"))?;
         }
@@ -96,6 +98,7 @@ impl Cluster {
         if has_database && !node.has_role("gateway") && !node.has_role("channels") {
             return Err("node.roles: with a database, a node needs role \"gateway\" or \"channels\"".into());
         }
+
         match (node.has_role("store"), self.store.as_str()) {
             (_, "") if has_database => Ok(()),
             _ if has_database => {

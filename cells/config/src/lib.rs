@@ -223,6 +223,7 @@ fn merge(sources: Sources) -> Result<Table, ConfigError> {
         Some(path) => read(&spelling::expand_home(path))?,
         None => Table::new(),
     };
+
     let mut variables: Vec<(String, String)> = sources.environment;
     variables.retain(|(name, value)| name != DATA_VARIABLE || !value.trim().is_empty());
     // The file's data directory overrides `WAGGLE_DATA`, so restarting a cluster node from its file uses that
@@ -239,12 +240,14 @@ fn merge(sources: Sources) -> Result<Table, ConfigError> {
             set_value(&mut table, &name, &section, &key, &value)?;
         }
     }
+
     for (flag, section, key, value) in sources.flags {
         let values = if flag == "--store" { database::urls(&value).into() } else { vec![(section, &*value)] };
         values
             .into_iter()
             .try_for_each(|(section, value)| set_value(&mut table, flag, section, key, value))?;
     }
+
     for set in sources.sets {
         let split = set.split_once('=').and_then(|(name, value)| Some((name.split_once('.')?, value)));
         let Some(((section, key), value)) = split else {
@@ -281,6 +284,7 @@ fn read(path: &Path) -> Result<Table, ConfigError> {
             why.split('\n').filter(|line| !names_database(line) || !line.contains("://")).collect();
         wrong(format!("{}{}", lines.join("\n"), text_file::syntax_hint(&text)))
     })?;
+
     let defaults = defaults();
     for (section, keys) in &mut table {
         let at = |key: Option<&str>, why: String| {
@@ -293,6 +297,7 @@ fn read(path: &Path) -> Result<Table, ConfigError> {
             *value = checked(&defaults, section, key, value).map_err(|why| at(Some(key), why))?;
         }
     }
+
     aliases::use_current_names(&mut table).map_err(wrong)?;
     Ok(table)
 }
@@ -359,10 +364,10 @@ impl Node {
 impl Config {
     /// Returns the folder for file contents. Returns `None` in cluster mode if no shared folder is configured.
     pub fn files_folder(&self, data: &Path) -> Option<PathBuf> {
-        match self.files.folder.as_os_str().is_empty() {
-            false => Some(self.files.folder.clone()),
-            true => (!self.cluster.is_clustered()).then(|| data.join(FILES_FOLDER)),
+        if !self.files.folder.as_os_str().is_empty() {
+            return Some(self.files.folder.clone());
         }
+        (!self.cluster.is_clustered()).then(|| data.join(FILES_FOLDER))
     }
 }
 
@@ -403,6 +408,7 @@ impl Settings {
                 ROLES.join(", ")
             ));
         }
+
         self.regions().map_err(ConfigError::Senseless)?;
         self.cluster.check(&self.node, self.database().is_some()).map_err(ConfigError::Senseless)?;
         self.check_database().map_err(ConfigError::Senseless)?;
@@ -410,6 +416,7 @@ impl Settings {
         self.bus.check().map_err(ConfigError::Senseless)?;
         self.network.check().map_err(ConfigError::Senseless)?;
         self.traces.check().map_err(ConfigError::Senseless)?;
+
         let actors = &self.actors;
         for (name, url) in [("public_url", &actors.public_url), ("gateway_url", &actors.gateway_url)] {
             let is_own = name == "gateway_url" && url == OWN_URL;
@@ -431,6 +438,7 @@ impl Settings {
                 "actors.gateway_url: must be empty on a node without role \"gateway\"".to_owned(),
             );
         }
+
         let gateway = &self.gateway;
         let sizes = [
             ("header_bytes_max", gateway.header_bytes_max, 256, 65_536),

@@ -75,6 +75,7 @@ impl Settings {
         let defaults = Config::default();
         let has_logs = self.node.has_role("gateway") || self.node.has_role("channels");
         let mut shares = Vec::new();
+
         if self.node.has_role("store") && self.database().is_none() {
             // The allocator needs four bytes for every three of a page.
             let pages = if has_logs { budget / 4 } else { budget / 2 } / 4 * 3;
@@ -85,9 +86,11 @@ impl Settings {
             self.storage.wal_bytes = self.fitted("storage.wal_bytes", sizes, budget / 16) as u64;
             shares.push((Share::Store, (self.storage.cache_bytes / 3).saturating_mul(4)));
         }
+
         if self.node.has_role("gateway") && self.search.enabled && self.search.url.is_empty() {
             shares.push((Share::Index, (budget / 32).clamp(INDEX_BYTES_MIN, INDEX_BYTES_MAX)));
         }
+
         if has_logs {
             let sizes = (self.actors.edge_cache_bytes_max, defaults.actors.edge_cache_bytes_max);
             self.actors.edge_cache_bytes_max = self.fitted("actors.edge_cache_bytes_max", sizes, budget / 16);

@@ -25,6 +25,7 @@ impl Config {
             "" => region.clone(),
             home => parse("cluster.home_region", home)?,
         };
+
         if cluster.next_regions.len() > NEXT_REGIONS_MAX {
             return Err(format!("cluster.next_regions: at most {NEXT_REGIONS_MAX} regions may be listed"));
         }
@@ -34,6 +35,7 @@ impl Config {
         }
         let next = cluster.next_regions.iter().map(|name| parse("cluster.next_regions", name));
         let next = next.collect::<Result<_, _>>()?;
+
         if region != home && (node.has_role("channels") || node.has_role("store")) {
             return Err(format!(
                 "node.roles: a node in {region} can only have the role \"gateway\", because the channels and the \

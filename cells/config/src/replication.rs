@@ -65,6 +65,7 @@ impl Config {
         const KEY: &str = "replication.witnesses";
         let own = self.regions()?.home;
         let peers = self.peer_regions()?;
+
         let mut all = Vec::new();
         for entry in &self.replication.witnesses {
             let (name, address) =
@@ -81,6 +82,7 @@ impl Config {
                     return Err(format!("{KEY}: {name} is a storing region; give only its name"));
                 }
             };
+
             if all.iter().any(|(earlier, _)| *earlier == name) {
                 return Err(format!("{KEY}: {name} is listed twice, but a witness is one process"));
             }
@@ -96,6 +98,7 @@ impl Config {
         let witnesses = self.witnesses()?;
         let has_third = peers.iter().any(|(peer, _)| *peer != peers[0].0)
             || witnesses.iter().any(|(_, address)| address.is_some());
+
         if !(1..=PERIOD_S_MAX).contains(&period) {
             return Err(format!(
                 "replication.witness_period_s: {period} is not between 1 and {PERIOD_S_MAX}"
@@ -106,6 +109,7 @@ impl Config {
                 "replication.async_failover_loss_s: must be 0, or at least {ASYNC_LOSS_S_MIN}"
             ));
         }
+
         match peers.first() {
             _ if witnesses.is_empty() => Ok(()),
             None => Err("replication.witnesses: requires replication.peers".to_owned()),
@@ -141,7 +145,9 @@ impl Config {
                 .ok_or_else(|| format!("replication.peers: {entry:?} is not REGION=HOST:PORT"))?;
             let region = super::regions::parse("replication.peers", region.trim())?;
             let address = complete("replication.peers", address.trim(), LOOPBACK, None)?;
-            peers.extend((region != own).then_some((region, address)));
+            if region != own {
+                peers.push((region, address));
+            }
         }
         Ok(peers)
     }
@@ -170,6 +176,7 @@ impl Config {
                 return Err(format!("actors.region_urls: {url:?} must use https, as actors.public_url does"));
             }
         }
+
         let domain = &self.gateway.cookie_domain;
         let is_inside = |url: &str| {
             let name = Url::parse(url).ok().and_then(|url| url.domain().map(|name| format!(".{name}")));
@@ -190,6 +197,7 @@ impl Config {
             return self.complete_witness();
         }
         self.check_witnesses()?;
+
         let Replication { peers, listen, .. } = &self.replication;
         if peers.is_empty() {
             return if listen.is_empty() {
@@ -198,6 +206,7 @@ impl Config {
                 Err("replication.listen: requires replication.peers".into())
             };
         }
+
         if peers.len() > PEERS_MAX {
             return Err(format!("replication.peers: at most {PEERS_MAX} nodes may be listed"));
         }
@@ -214,6 +223,7 @@ impl Config {
                     .into(),
             );
         }
+
         if !listen.is_empty() {
             self.replication.listen = resolve("replication.listen", listen)?.to_string();
         } else if !self.cluster.is_clustered() {

@@ -149,7 +149,10 @@ pub fn with_lower_case_scheme(url: &str) -> String {
 
 /// Returns a URL to which paths can be appended. Text that is no URL stays as it is, for the error that quotes it.
 fn base_url(text: &str) -> String {
-    let Some(url) = Url::parse(text).ok().filter(|_| text.contains("://")) else { return text.to_owned() };
+    if !text.contains("://") {
+        return text.to_owned();
+    }
+    let Ok(url) = Url::parse(text) else { return text.to_owned() };
     let url = if text.is_ascii() { with_lower_case_scheme(text) } else { url.into() };
     format!("{}/", url.trim_end_matches('/'))
 }
