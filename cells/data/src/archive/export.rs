@@ -119,12 +119,14 @@ fn write(
         summary: Default::default(),
         progress,
     };
+
     match export.options.user.clone() {
         Some(user) => export.person(&user)?,
         None => export.list(USERS, "users", |after| {
             page(client, commands::ListUsers::VERB, json!({ "after": after }))
         })?,
     }
+
     let user = export.options.user.clone();
     let all = export.options.all || export.options.user.is_some();
     let verb = if user.is_some() { ListReadable::VERB } else { commands::ListConversations::VERB };
@@ -135,6 +137,7 @@ fn write(
         let read = |after| with_members(client, list, listing(list != ConversationList::Channels, after)?);
         export.list(list.file(), "conversations", read)?;
     }
+
     let mut done = 0;
     let total = export.summary.counts["conversations"].0;
     for rows in pages(|after| listing(all, after)) {
@@ -146,6 +149,7 @@ fn write(
         }
     }
     export.unrecovered(all)?;
+
     let mut file = export.zip.finish()?.into_inner().map_err(std::io::IntoInnerError::into_error)?;
     // A file that was deleted while it was being written can leave bytes after the end.
     let end = file.stream_position()?;
@@ -294,6 +298,7 @@ impl Export<'_> {
                 let args =
                     json!({ "channel": id, "thread": thread, "from": from, "to": to, "as_text": true });
                 let (messages, next) = page::<Value>(self.client, commands::History::VERB, args)?;
+
                 for message in &messages {
                     let text = MessageText::deserialize(message).map_err(std::io::Error::from)?;
                     let Some(us) = ts::parse(text.ts) else { continue };
@@ -308,6 +313,7 @@ impl Export<'_> {
                 }
                 cursors.extend(next.as_deref().and_then(ts::parse).map(|next| Reverse((next, parent))));
             }
+
             count += self.day.count() as u64;
             if self.day.count() > 0 {
                 let name = format!("{folder}/{}.json", days::date(end));
@@ -315,6 +321,7 @@ impl Export<'_> {
                 self.day.drain(&mut self.zip)?;
             }
         }
+
         self.summary.add("messages", (count, 0));
         (self.progress)(format!("{folder}: {count} messages"));
         Ok(())

@@ -256,12 +256,14 @@ impl<'a> Import<'a> {
             self.client.advance(self.days.0, self.days.1);
         }
         let Some(local_id) = self.end_messages(&mut state)? else { return Ok(()) };
+
         if state.has_reactions {
             for day in days {
                 source.each(day.entry, |message| self.reactions(&mut state, &local_id, message))?;
             }
             self.send_reactions(&mut state, &local_id, true)?;
         }
+
         if !self.dry_run {
             self.finalize(&mut state, &local_id)?;
         }
@@ -336,6 +338,7 @@ impl<'a> Import<'a> {
         let fields = message.as_object_mut().ok_or("not a JSON object")?;
         REDUNDANT_FIELDS.iter().for_each(|name| _ = fields.remove(*name));
         let us = time(&message["ts"]).ok_or(code::BAD_TIMESTAMP)?;
+
         let original = identity(&message);
         self.ids.translate(&mut message);
         let text = message.to_string();
@@ -343,11 +346,13 @@ impl<'a> Import<'a> {
         if bytes > OBJECT_BYTES_MAX {
             return Err("too large");
         }
+
         let Some(first) = state.order.get(us) else {
             // The buffer limits bytes, so it holds text. A tree can be ninety times as large.
             state.order.put(us, text.into(), bytes);
             return Ok(());
         };
+
         if identity(&buffered(first)) == identity(&message) {
             return Err("duplicate");
         }

@@ -103,12 +103,14 @@ impl Layout {
                 files.push(path);
             }
         }
+
         let scopes = scopes(&files)?;
         let team = |scope: &&[u8]| {
             let name = scope.get(scopes[0].len() + TEAMS.len()..).unwrap_or_default();
             String::from_utf8_lossy(name).trim_end_matches('/').to_owned()
         };
         layout.teams = scopes.iter().map(team).collect();
+
         let mut user_lists = Vec::new();
         for path in &files {
             // Scopes are sorted, so the last one that contains a file is the innermost.
@@ -126,6 +128,7 @@ impl Layout {
                 _ => layout.others.push(path.entry),
             }
         }
+
         user_lists.sort_unstable();
         layout.user_lists = user_lists.into_iter().map(|(_, entry)| entry).collect();
         layout.lists.sort_by_key(|(scope, list, _)| (*scope, *list as u8));

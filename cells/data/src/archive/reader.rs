@@ -101,6 +101,7 @@ impl ArchiveReader {
         let limited =
             LimitedReader { inner, object: &object, packed, unpacked: 0, bytes_max: LINES_BYTES_MAX };
         let mut reader = BufReader::new(limited);
+
         let mut line = Vec::new();
         loop {
             // Lines have a limit of their own, and one that exceeds it does not end the file.
@@ -114,6 +115,8 @@ impl ArchiveReader {
             let count = available.read_until(b'\n', &mut line)?;
             let is_complete = is_end || line[before..].ends_with(b"\n");
             reader.consume(count);
+
+            // The one byte beyond the limit shows that the line is too long.
             line.truncate(LINE_BYTES_MAX + 1);
             if is_complete && !line.is_empty() {
                 take((line.len() <= LINE_BYTES_MAX).then_some(line.as_slice()))?;
@@ -192,6 +195,7 @@ impl ArchiveReader {
             Ok(opened) => opened,
             Err(error) => return Ok(Some(error.to_string())),
         };
+
         let object = Cell::new(0);
         let mut refused = None;
         let objects = ArrayVisitor {
@@ -212,9 +216,13 @@ impl ArchiveReader {
             bytes_max: ENTRY_BYTES_MAX,
         });
         let read = objects.deserialize(&mut json).and_then(|()| json.end());
-        let describe = |error: serde_json::Error| match error.is_io() {
-            true => error.to_string(),
-            false => format!("{error}; the file must be one JSON array in UTF-8 or UTF-16"),
+
+        let describe = |error: serde_json::Error| {
+            if error.is_io() {
+                error.to_string()
+            } else {
+                format!("{error}; the file must be one JSON array in UTF-8 or UTF-16")
+            }
         };
         refused.map_or(Ok(read.err().map(describe)), Err)
     }
@@ -240,9 +248,10 @@ fn list_folder(root: &Path) -> Result<Vec<Vec<u8>>, ArchiveError> {
             }
             let entry = entry.map_err(failed)?;
             let path = directory.join(entry.file_name());
-            match entry.file_type().map_err(failed)?.is_dir() {
-                true => directories.push(path),
-                false => paths.push(path.as_os_str().as_bytes().to_vec()),
+            if entry.file_type().map_err(failed)?.is_dir() {
+                directories.push(path);
+            } else {
+                paths.push(path.as_os_str().as_bytes().to_vec());
             }
         }
     }

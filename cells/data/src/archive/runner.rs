@@ -141,6 +141,7 @@ impl Run {
         let verb = if job.status.kind == Kind::Import { "import.end" } else { "export.end" };
         let args = json!({ "id": job.id.as_str(), "succeeded": result.is_ok() });
         let _ = actors_audit::record(context, &job.workspace, &job.user, verb, args).await; // it logs its own failure
+
         {
             let status = &mut *self.status.lock();
             match result {
@@ -155,6 +156,7 @@ impl Run {
                 }
             }
         }
+
         for _ in 0..REPORT_ATTEMPTS_MAX {
             if self.report().await.is_some() {
                 return;

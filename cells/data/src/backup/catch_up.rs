@@ -112,6 +112,7 @@ impl CatchUp<'_> {
         if copied.as_ref().is_some_and(|head| head.tail == 0) {
             return Ok(false);
         }
+
         let mut head = copied.unwrap_or_default();
         let current = current.unwrap_or_default();
         while head.tail < current.tail {
@@ -128,6 +129,7 @@ impl CatchUp<'_> {
                 "the changes of {log:?} do not continue its copy; try again"
             );
         }
+
         // Finished follow-ups are recorded without an append, and a copy may leave them out.
         Ok(Head { followed: current.followed, ..head } == current)
     }

@@ -94,6 +94,7 @@ fn receive<W: Write + Seek>(
     let mut blobs = BTreeSet::new();
     let mut current = String::new();
     let options = SimpleFileOptions::default().large_file(true).unix_permissions(0o600);
+
     let summary: Summary = loop {
         let (tag, payload) =
             read_frame(&mut node).context("the node stopped sending; check it and try again")?;
@@ -126,6 +127,7 @@ fn receive<W: Write + Seek>(
             _ => bail!("the node runs another version of Waggle; use the same binary for the backup"),
         }
     };
+
     let manifest = Manifest { layout: LAYOUT, summary, blobs };
     zip.start_file(MANIFEST_ENTRY, options).context(UNWRITTEN)?;
     zip.write_all(&serde_json::to_vec_pretty(&manifest)?).context(UNWRITTEN)?;

@@ -82,17 +82,21 @@ impl Source {
                 let _ = sender.send(frame::FAILED, b"another backup is running; wait until it ends").await;
                 continue;
             };
+
             self.host.spawn("backup", async move {
                 // A store that takes no writes needs its backup most.
                 if let Err(error) = Box::pin(sender.audit()).await {
                     tracing::warn!(%error, "cannot record the backup in the audit log");
                 }
+
                 let mut staging = None;
                 let result = Box::pin(sender.send_backup(&mut staging)).await;
                 if let Some(mut staging) = staging {
                     staging.close().await;
                 }
+                // The client may start the next backup as soon as it has the last frame.
                 drop(permit);
+
                 let (tag, text) = match result {
                     Ok(summary) => (frame::DONE, serde_json::json!(summary).to_string()),
                     Err(error) => (frame::FAILED, format!("{error:#}")),
@@ -276,6 +280,7 @@ impl Sender {
 
     async fn send_rows(&mut self, snapshot: Arc<Snapshot>, summary: &mut Summary) -> Result<()> {
         self.send(frame::ENTRY, ROWS_ENTRY.as_bytes()).await?;
+
         let mut after = None::<RawRow>;
         let mut damaged = 0;
         let mut first_damage = None;
@@ -292,12 +297,14 @@ impl Sender {
             if last.is_none() {
                 break;
             }
+
             after = last;
             summary.rows += rows;
             damaged += damage.len();
             first_damage = first_damage.or(damage.into_iter().next());
             self.send_data(&bytes).await?;
         }
+
         let expected = self.source.blocking(move || snapshot.rows()).await?;
         if expected != summary.rows {
             bail!("the store is damaged: it lists {expected} rows, but {} could be read", summary.rows);

@@ -119,6 +119,7 @@ impl Source {
                 Self::Database { store: database.engine(), database }
             }
         };
+
         Box::pin(source.check_unused(request)).await?;
         Ok(source)
     }
@@ -195,6 +196,7 @@ impl Target {
                     bail!(unfinished(to, &format!("Remove {}", entry.path().display())));
                 }
             }
+
             let is_resumed = partial.exists();
             let store = OfflineStore::open(&partial).context("cannot open the unfinished copy; remove it")?;
             return Ok((
@@ -202,6 +204,7 @@ impl Target {
                 is_resumed,
             ));
         }
+
         let database = connect(host, request, to, true).await?;
         let store = database.engine();
         let kind = match to {
@@ -213,6 +216,7 @@ impl Target {
             ensure!(begun == fingerprint, unfinished(to, &format!("Drop that {kind} or name a new one")));
             return Ok((Self::Database { store, database }, true));
         }
+
         let is_empty = !database.some_logs(OWN_LOGS + 1).await?.iter().any(super::is_ordinary)
             && super::read(&*store, &Part::Shared, None).await?.rows == 0;
         ensure!(

@@ -29,6 +29,7 @@ impl Export<'_> {
         if self.written_files.contains(id) || FileId::parse(id).is_err() {
             return Ok(());
         }
+
         let mut next = Some(0);
         while let Some(offset) = next {
             let args = json!({ "file": id, "channel": channel, "user": self.options.user, "offset": offset });
@@ -40,6 +41,7 @@ impl Export<'_> {
                 self.summary.skip(format!("{KIND}: {why}"), 1);
                 return Ok(());
             }
+
             let piece =
                 piece.ok_or_else(|| io::Error::other(format!("the node sent an invalid part of {id}")))?;
             if offset == 0 {
@@ -52,6 +54,7 @@ impl Export<'_> {
             self.zip.write_all(&BASE64_STANDARD.decode(piece.content).map_err(io::Error::other)?)?;
             next = piece.next;
         }
+
         self.written_files.insert(id.to_owned());
         self.summary.add(KIND, (1, 0));
         Ok(())

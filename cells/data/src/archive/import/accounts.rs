@@ -371,6 +371,7 @@ impl Import<'_> {
                 unmatched.extend(batch.iter().filter(|user| found.ids.get(&user.id) == Some(&user.id)));
             }
         }
+
         for batch in unmatched.chunks(BATCH_ROWS_MAX) {
             let by_name: Vec<Value> =
                 batch.iter().map(|user| json!({ "id": user.id, "name": user.name })).collect();

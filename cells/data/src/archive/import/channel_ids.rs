@@ -74,7 +74,10 @@ impl Import<'_> {
                 .map_or_else(|| derive_id('C', &["empty", &channel.team, &channel.mention]), by_start);
             let [by_both, by_first] = unique_aliases(channel);
             let is_first_enough = channel.list == ConversationList::Channels || channel.second_ms.is_none();
-            let by_time = by_both.into_iter().chain(by_first.filter(|_| is_first_enough)).collect();
+            let mut by_time: Vec<String> = by_both.into_iter().collect();
+            if is_first_enough {
+                by_time.extend(by_first);
+            }
             let mut ids = ChannelIds { local: id.clone(), id, alias, by_time, exists: false };
             let mut found = self.look_up(channel.list, &ids.id)?;
             // Two private channels can begin with the same announcement, so the time of the second message counts too.

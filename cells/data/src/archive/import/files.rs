@@ -90,6 +90,7 @@ impl Import<'_> {
         if self.files.is_none() {
             return Ok(());
         }
+
         self.summary.add(KIND, (0, 0));
         for day in days {
             let mut files = Vec::new();
@@ -98,13 +99,16 @@ impl Import<'_> {
                     let text = |name: &str| file[name].as_str().unwrap_or_default().trim().to_owned();
                     (text("id"), text("name"), message["ts"].clone())
                 };
-                files.extend(stored_files(&message).filter(|_| !is_change_notice(&message)).map(describe));
+                if !is_change_notice(&message) {
+                    files.extend(stored_files(&message).map(describe));
+                }
                 Ok(())
             })?;
             if self.dry_run {
                 self.summary.add(KIND, (files.len() as u64, 0));
                 continue;
             }
+
             let mut batch: Vec<Attachment> = Vec::new();
             for (id, name, ts) in files {
                 let entry = self.entry_of(source, &id, &name);
@@ -152,6 +156,7 @@ impl Import<'_> {
             for failed in &answer.failed {
                 self.report_file(&failed.id, &failed.why);
             }
+
             let ids = |files: &[Value]| -> BTreeSet<String> {
                 files.iter().filter_map(|file| file["id"].as_str().map(str::to_owned)).collect()
             };

@@ -61,12 +61,13 @@ pub(super) fn find_in_slack_export(
             let is_custom = profile["is_custom_image"] == true || profile["image_original"].is_string();
             let link =
                 ["image_512", "image_original", "image_192"].iter().find_map(|name| profile[name].as_str());
-            if let Some((id, link)) = user["id"].as_str().zip(link).filter(|_| is_custom) {
+            if is_custom && let Some((id, link)) = user["id"].as_str().zip(link) {
                 found.insert(Subject::Photo(id.to_owned()), Source::Link(link.to_owned()));
             }
             Ok(())
         })?;
     }
+
     let mut contained = Images::new();
     layout.others.retain(|entry| {
         let path = source.name(*entry);
@@ -87,6 +88,7 @@ pub(super) fn find_in_slack_export(
         contained.insert(subject, Source::Entry(*entry));
         false
     });
+
     for (subject, entry) in contained {
         let is_too_large =
             matches!(entry, Source::Entry(entry) if source.size(entry) > images::BYTES_MAX as u64);
@@ -131,8 +133,10 @@ impl Import<'_> {
             };
             match counts {
                 Ok(counts) => {
-                    for why in counts.skipped.keys().filter(|_| kind == "emoji") {
-                        (self.progress)(format!(":{name}: left out: {}", reason(why)));
+                    if kind == "emoji" {
+                        for why in counts.skipped.keys() {
+                            (self.progress)(format!(":{name}: left out: {}", reason(why)));
+                        }
                     }
                     self.summary.add_response(kind, &counts);
                 }
@@ -165,11 +169,13 @@ impl Import<'_> {
             }
             _ => {}
         }
+
         // The check spares a repeated import the transfer.
         let checked: ImportCounts = self.client.ask(Image::CHECK_VERB, args.clone())?;
         if self.dry_run || checked.new == 0 {
             return Ok(Ok(checked));
         }
+
         match origin {
             Source::Entry(entry) => {
                 let mut image = Vec::new();

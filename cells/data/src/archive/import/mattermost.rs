@@ -225,8 +225,10 @@ impl Import<'_> {
             export.done += conversation.messages;
             return self.end_messages(&mut state).map(drop);
         };
+
         let history = self.write_messages(export, &conversation.team, &mut state, &local_id, groups)?;
         self.end_messages(&mut state)?;
+
         let mut reactions = history.reactions.finish()?;
         while let Some(message) = reactions.next_before(Key::MAX)? {
             self.reactions(&mut state, &local_id, message)?;
@@ -236,12 +238,14 @@ impl Import<'_> {
             state.metadata["pins"] = history.pins.into();
             self.finalize(&mut state, &local_id)?;
         }
+
         let mut files = history.files.finish()?;
         let mut batch = Vec::new();
         while let Some((ts, id, entry)) = files.next_before(Key::MAX)? {
             self.queue_file(&mut export.source, &local_id, &mut batch, Attachment::new(ts, id, Some(entry)))?;
         }
         self.send_files(&mut export.source, &local_id, batch)?;
+
         (self.progress)(format!("{}: {} messages", state.label, state.messages));
         Ok(())
     }
@@ -265,12 +269,14 @@ impl Import<'_> {
             files: Sorter::new(export.scratch),
             pins: Vec::new(),
         };
+
         while let Some(records) = groups.next_group()? {
             let count = history.unplaced.len();
             let is_full = count >= BATCH_ROWS_MAX || history.unplaced_bytes > BATCH_BYTES_MAX;
             if is_full || count + records.len() > placement::MESSAGES_MAX {
                 self.send_unplaced(export, state, local_id, &mut history)?;
             }
+
             let mut group = Group::new(records[0].ms() * 1000);
             for record in records {
                 let converted = export.names.convert(team, &record);
@@ -288,6 +294,7 @@ impl Import<'_> {
             }
             history.groups.push(group);
         }
+
         self.send_unplaced(export, state, local_id, &mut history)?;
         if groups.duplicates > 0 {
             self.summary.skip("messages: duplicate".into(), groups.duplicates);
@@ -333,9 +340,11 @@ impl Import<'_> {
         let mut placed: Vec<(Micros, Unplaced)> =
             times.into_iter().zip(std::mem::take(&mut history.unplaced)).collect();
         history.unplaced_bytes = 0;
+        // Parents are recorded first, because a reply in this batch needs its parent's timestamp.
         for (us, message) in &placed {
             history.parents.extend(message.starts.iter().map(|thread| (*thread, *us)));
         }
+
         placed.sort_by_key(|(us, _)| *us);
         export.done += placed.len() as u64;
         for (us, Unplaced { converted, reply_in, .. }) in placed {
@@ -355,12 +364,14 @@ impl Import<'_> {
             if !files.is_empty() {
                 message["files"] = self.list_files(export, &ts, files, &mut history.files)?;
             }
+
             message["ts"] = ts.into();
             if !state.batch.put(message) {
                 self.summary.skip("messages: too large".into(), 1);
             }
             self.send(state, false)?;
         }
+
         let now_ms = groups.last().map_or(0, |group| group.us / 1000);
         while history.parents.first_key_value().is_some_and(|(thread, _)| thread.last_ms < now_ms) {
             history.parents.pop_first();

@@ -97,6 +97,7 @@ impl Import<'_> {
                     self.summary.skip("conversations: not a JSON object".into(), 1);
                     return Ok(());
                 }
+
                 let at = match metadata["id"].as_str().filter(|id| !id.is_empty()) {
                     Some(id) => *index.ids.entry(id.to_owned()).or_insert(planned.len()),
                     None => planned.len(),
@@ -111,13 +112,14 @@ impl Import<'_> {
                 if let Some(name) = metadata["name"].as_str() {
                     index.add_name(scope, name, at);
                 }
+
                 let json = metadata.to_string();
                 bytes += json.len();
                 planned[at].entries.push(json);
-                match bytes > LISTS_BYTES_MAX {
-                    true => Err(ArchiveError::unusable("the lists of conversations exceed 1 GiB")),
-                    false => Ok(()),
+                if bytes > LISTS_BYTES_MAX {
+                    return Err(ArchiveError::unusable("the lists of conversations exceed 1 GiB"));
                 }
+                Ok(())
             })?;
             self.report_bad_file(&source.name(entry), problem);
         }

@@ -95,7 +95,7 @@ pub(in crate::archive) fn run(
         return import.run_slack(source);
     };
     // A job's folder is on the disk whose free space the job watches.
-    let job_folder = file.parent().filter(|_| caller == Caller::Job);
+    let job_folder = if caller == Caller::Job { file.parent() } else { None };
     let scratch = job_folder.map_or_else(std::env::temp_dir, Path::to_owned);
     import.run_mattermost(source, lines, &scratch, &options)
 }

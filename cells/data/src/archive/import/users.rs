@@ -43,7 +43,9 @@ pub(super) fn read_lists(source: &mut ArchiveReader, lists: &[usize]) -> Result<
         let mut without_id = None;
         let problem = source.each(*entry, |user| {
             position += 1;
-            if let Some(team) = user["team_id"].as_str().filter(|_| user["is_stranger"] != true) {
+            if user["is_stranger"] != true
+                && let Some(team) = user["team_id"].as_str()
+            {
                 *listed.teams.entry(team.to_owned()).or_default() += 1;
             }
             match user["id"].as_str().filter(|id| !id.is_empty()) {
@@ -52,6 +54,7 @@ pub(super) fn read_lists(source: &mut ArchiveReader, lists: &[usize]) -> Result<
             }
             Ok(())
         })?;
+
         if let Some(problem) =
             problem.or(without_id.map(|position| format!("user number {position} has no id")))
         {

@@ -84,6 +84,7 @@ pub(in crate::archive) fn read(
         lists_bytes: 0,
         entries: 0,
     };
+
     if let Some(problem) = source.each_line(entry, |line| reader.take(line))? {
         // The lines are in no order, so any part of the file can hold a conversation's oldest messages.
         return Err(ArchiveError::unusable(format!(
@@ -191,6 +192,7 @@ impl CatalogReader<'_> {
         if added.is_none() {
             return self.report_invalid(kind, &format!("its {kind} is missing or has no name"));
         }
+
         self.count(kind);
         if !kind.ends_with("post") {
             self.lists_bytes += bytes;
@@ -250,13 +252,13 @@ impl CatalogReader<'_> {
     }
 
     fn add_post(&mut self, mut post: Post, is_direct: bool) -> Result<(), ArchiveError> {
-        let number = self.number(match is_direct {
-            true => Place::Direct(post.channel_members.drain(..).collect()),
-            false => Place::Channel {
-                team: std::mem::take(&mut post.team),
-                name: std::mem::take(&mut post.channel),
-            },
-        });
+        let place = if is_direct {
+            Place::Direct(post.channel_members.drain(..).collect())
+        } else {
+            Place::Channel { team: std::mem::take(&mut post.team), name: std::mem::take(&mut post.channel) }
+        };
+        let number = self.number(place);
+
         let conversation = &mut self.catalog.conversations[number];
         for record in posts::flatten(post) {
             let Some(record) = record else {
@@ -270,6 +272,7 @@ impl CatalogReader<'_> {
                     self.entries += 1;
                 }
             }
+
             if let Some((first_ms, _)) = conversation.first.filter(|(first_ms, _)| first_ms != create_at) {
                 let later_ms = first_ms.max(*create_at);
                 conversation.second_ms = Some(conversation.second_ms.map_or(later_ms, |ms| ms.min(later_ms)));
@@ -278,6 +281,7 @@ impl CatalogReader<'_> {
                 let own = (*create_at, record.text_hash());
                 conversation.first = Some(conversation.first.map_or(own, |first| first.min(own)));
             }
+
             if let Place::Channel { team, .. } = &conversation.place {
                 self.catalog.samples.offer(team, number, &record.post);
             }

@@ -201,10 +201,13 @@ pub(super) fn parse(json: &str) -> Result<Line, InvalidLine> {
 /// Returns the known type of a line that may be cut off. Such a line also has a field with the type's name.
 fn stated_type(json: &str) -> Option<&'static str> {
     let compact: String = json.split_whitespace().collect();
+    if !compact.starts_with('{') {
+        return None;
+    }
     let is_stated = |kind: &&str| {
         compact.contains(&format!(r#""type":"{kind}""#)) && compact.contains(&format!(r#""{kind}":"#))
     };
-    TYPES.into_iter().find(is_stated).filter(|_| compact.starts_with('{'))
+    TYPES.into_iter().find(is_stated)
 }
 
 /// Returns whether a text starts like a bulk export.

@@ -53,7 +53,8 @@ impl Names {
     fn channel(&self, team: &str, name: &str) -> Option<&String> {
         let teams = self.channels.iter().filter(|(own, _)| team.is_empty() || *own == team);
         let mut found = teams.filter_map(|(_, channels)| channels.get(name));
-        found.next().filter(|_| found.next().is_none())
+        let first = found.next()?;
+        found.next().is_none().then_some(first)
     }
 
     /// Converts Markdown that was written in a team.
@@ -86,6 +87,7 @@ impl Names {
             // Only the existence of replies matters: it decides whether an erased author's message leaves a tombstone.
             message["reply_count"] = 1.into();
         }
+
         let field = |name: &str| message[name].as_str().unwrap_or_default();
         let fingerprint = Fingerprint::new(field("user"), field("text"));
         // The time keeps the files of two exports apart if a converter has given them the same path.
@@ -95,6 +97,7 @@ impl Names {
         };
         let mut seen = BTreeSet::new();
         let paths = post.attachments.iter().map(|file| &file.path).filter(|path| seen.insert(*path));
+
         Converted {
             message,
             fingerprint,
@@ -129,6 +132,7 @@ impl Names {
             "channel_restored" => ("channel_unarchive", post.user.as_str()),
             _ => return None,
         };
+
         let mut notice = json!({ "subtype": subtype, "user": self.users.get(user)? });
         match subtype {
             "channel_topic" => notice["topic"] = self.markup(team, prop("new_header")?).into(),
@@ -145,7 +149,7 @@ impl Names {
     }
 
     fn ordinary(&self, team: &str, post: &Post) -> Value {
-        let action = post.props["message"].as_str().filter(|_| post.kind == "me");
+        let action = if post.kind == "me" { post.props["message"].as_str() } else { None };
         let (text, block) = self.translate(team, action.unwrap_or(&post.message));
         let mut message = json!({ "user": self.user(&post.user), "text": text });
         if let Some(block) = block {
@@ -187,6 +191,7 @@ impl Names {
         copy(&LINK_FIELDS, &|url| {
             (url.starts_with("https://") || url.starts_with("http://")).then(|| url.to_owned())
         });
+
         let field = |field: &Value| {
             let value = match &field["value"] {
                 Value::Null => String::new(),

@@ -150,6 +150,7 @@ impl<'a> Groups<'a> {
         let Some(first) = self.sorted.next_before::<Record>(first_key(self.conversation + 1))? else {
             return Ok(None);
         };
+
         let end = first_key(self.conversation) | (Key::from(first.ms() + 1) << 1);
         let mut group = vec![first];
         let mut positions = BTreeMap::new();

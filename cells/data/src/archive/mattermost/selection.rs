@@ -211,6 +211,7 @@ impl Choice<'_> {
             self.catalog.conversations.iter().filter_map(|conversation| conversation.line.as_ref());
         let channels = channels.filter(|line| line.is_public() && self.teams.contains(line.team.as_str()));
         let open: BTreeSet<&str> = channels.map(|line| line.team.as_str()).collect();
+
         let members = self.catalog.users.values().filter(|user| {
             self.has(user)
                 && user.delete_at == 0
@@ -220,6 +221,7 @@ impl Choice<'_> {
         });
         let mut gains = members.filter_map(|user| Some((user, open.iter().find(|team| !user.is_in(team))?)));
         let Some((user, team)) = gains.next() else { return Ok(()) };
+
         let advice = match caller {
             Caller::Job if self.is_partial => "The other team is here already. Use another workspace",
             Caller::Job => "Allow that, or choose one team",
@@ -261,6 +263,7 @@ impl Choice<'_> {
                 }
             }
         }
+
         let mut selected = Vec::new();
         for (number, conversation) in self.catalog.conversations.iter().enumerate() {
             if let Some(why) = self.exclusion(conversation) {
@@ -270,6 +273,7 @@ impl Choice<'_> {
                 }
                 continue;
             }
+
             let members = match &conversation.place {
                 Place::Channel { team, name } => {
                     members.remove(&(team.as_str(), name.as_str())).unwrap_or_default()
@@ -280,6 +284,7 @@ impl Choice<'_> {
                 members.iter().any(|name| self.catalog.users.get(name).is_none_or(User::is_guest));
             selected.push(describe(number, conversation, members, has_guests));
         }
+
         separate_names(&mut selected);
         selected
     }
@@ -357,17 +362,21 @@ impl Choice<'_> {
 
     /// The id derives from the address, because a name that was given up can pass to another person.
     fn user(&self, user: &User, shares_address: bool) -> SelectedUser {
-        let id = match user.is_bot || user.email.is_empty() {
-            true => derive_id('U', &["name", &user.username]),
-            false if shares_address => derive_id('U', &["address", &user.email, &user.username]),
-            false => derive_id('U', &["address", &user.email]),
+        let id = if user.is_bot || user.email.is_empty() {
+            derive_id('U', &["name", &user.username])
+        } else if shares_address {
+            derive_id('U', &["address", &user.email, &user.username])
+        } else {
+            derive_id('U', &["address", &user.email])
         };
+
         let administers = |name: &&str| {
             user.teams.iter().any(|team| team.name == *name && has_role(&team.roles, "team_admin"))
         };
         let is_admin = user.is_system_admin() || (self.has(user) && self.teams.iter().all(administers));
         let full_name = format!("{} {}", user.first_name.trim(), user.last_name.trim());
         let real_name = if full_name.trim().is_empty() { &user.display_name } else { &full_name };
+
         let entry = json!({
             "id": id,
             "alias": derive_id('U', &["alias", &user.username]),
@@ -386,6 +395,7 @@ impl Choice<'_> {
                 "title": user.position,
             },
         });
+
         let samples = self.catalog.samples.of(&user.username);
         SelectedUser {
             name: user.username.clone(),
@@ -417,6 +427,7 @@ fn describe(
         Place::Direct(_) => members.iter().map(String::as_str).collect::<Vec<_>>().join(", "),
         Place::Channel { .. } => known_name(&line.name, &line.display_name),
     };
+
     SelectedConversation {
         number,
         list,

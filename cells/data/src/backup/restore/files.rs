@@ -35,7 +35,7 @@ pub(super) async fn restore(
         return Box::pin(fill(host, backup, (&bucket, config.files.store.clone()), progress)).await;
     }
 
-    let configured = config.files_folder(data).filter(|_| !backup.is_rehearsal);
+    let configured = if backup.is_rehearsal { None } else { config.files_folder(data) };
     let folder = configured.unwrap_or_else(|| data.join("files"));
     let unusable = || format!("cannot use the folder {}", folder.display());
     let blobs = FolderBlobs::open(host.clone(), &folder).with_context(unusable)?;
@@ -54,7 +54,8 @@ async fn fill(
     (blobs, location): (&dyn BlobStore, String),
     progress: &ProgressBar,
 ) -> Result<Option<Claim>> {
-    let found = mark::read(blobs).await?.filter(|_| !backup.is_rehearsal);
+    let stored = mark::read(blobs).await?;
+    let found = if backup.is_rehearsal { None } else { stored };
     match (&found, &backup.manifest.summary.file_storage) {
         (Some(found), Some(own)) if found != own => bail!(
             "the file storage {location} belongs to another store. Nothing was written. Restore to an empty folder or \
@@ -80,9 +81,10 @@ async fn fill(
     }
 
     // With a mark of its own, a rehearsal could not change the installation's storage even if it reached it.
-    let wanted = match backup.is_rehearsal {
-        true => Some(StoreIdentity::new(host.entropy().next_u64(), true).to_string()),
-        false => backup.manifest.summary.file_storage.clone(),
+    let wanted = if backup.is_rehearsal {
+        Some(StoreIdentity::new(host.entropy().next_u64(), true).to_string())
+    } else {
+        backup.manifest.summary.file_storage.clone()
     };
     let mark = match wanted {
         Some(wanted) => Some(mark::write_if_absent(blobs, &wanted).await?),
