@@ -216,7 +216,9 @@ impl BlobStore for FolderBlobs {
             Ok(there) if there.is_dir() => fs::remove_dir_all(&path),
             Ok(_) => fs::remove_file(&path).inspect(|()| {
                 // A file's folder goes with its last blob. This fails while it has others.
-                let _ = path.parent().filter(|_| is_in_file_folder).map(fs::remove_dir);
+                if is_in_file_folder && let Some(folder) = path.parent() {
+                    let _ = fs::remove_dir(folder);
+                }
             }),
             Err(error) => Err(error),
         })

@@ -33,6 +33,7 @@ impl Config {
                 "files.scanner must be HOST:PORT or the absolute path of a socket, not {scanner:?}"
             ));
         }
+
         for (key, value) in [
             ("scan_workers", self.scan_workers as u64),
             ("scan_timeout_ms", self.scan_timeout_ms),
@@ -43,6 +44,7 @@ impl Config {
                 return Err(format!("files.{key} must be at least 1"));
             }
         }
+
         if self.cdn_url.is_empty() {
             return Ok(());
         }

@@ -80,6 +80,7 @@ async fn send(
     zip: &mut EncryptedZip,
 ) -> io::Result<bool> {
     writer.write_all(b"zINSTREAM\0").await?;
+
     let mut sent = 0;
     while let Some(piece) = content.pieces.next().await {
         let piece = piece.map_err(io::Error::other)?;
@@ -92,6 +93,7 @@ async fn send(
         }
         sent += piece.len() as u64;
     }
+
     if sent != content.size {
         return Err(io::Error::other(format!(
             "only {sent} of the file's {} bytes could be read",
@@ -110,9 +112,10 @@ fn verdict(reply: &str) -> Option<Verdict> {
     match reply.strip_prefix("stream: ")? {
         "OK" => Some(Verdict::Clean),
         result => result.strip_suffix(" FOUND").map(|signature| {
-            match UNSCANNABLE_ALERTS.iter().any(|prefix| signature.starts_with(prefix)) {
-                true => Verdict::Unscannable(signature.to_owned()),
-                false => Verdict::Infected(signature.to_owned()),
+            if UNSCANNABLE_ALERTS.iter().any(|prefix| signature.starts_with(prefix)) {
+                Verdict::Unscannable(signature.to_owned())
+            } else {
+                Verdict::Infected(signature.to_owned())
             }
         }),
     }

@@ -49,7 +49,7 @@ impl ImageConverter for Converter {
 
 async fn convert(host: Host, image: HeifImage) -> Result<Vec<u8>, ExtractError> {
     // Only some versions of avifdec turn an image.
-    let fallback = find(&["avifdec"]).filter(|_| image.is_avif && !image.is_turned);
+    let fallback = if image.is_avif && !image.is_turned { find(&["avifdec"]) } else { None };
     let mut failure = None;
     for program in [find(&HEIF_PROGRAMS), fallback].into_iter().flatten() {
         match run_child(&host, program, image.clone()).await {

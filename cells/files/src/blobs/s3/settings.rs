@@ -23,9 +23,12 @@ impl Config {
         if self.store.is_empty() {
             return Ok(());
         }
+
         let fill = |setting: &mut String, names: &[&str]| {
             let variable = |name: &&str| environment.iter().find(|(n, value)| n == name && !value.is_empty());
-            if let Some((_, value)) = names.iter().find_map(variable).filter(|_| setting.is_empty()) {
+            if setting.is_empty()
+                && let Some((_, value)) = names.iter().find_map(variable)
+            {
                 setting.clone_from(value);
             }
             // A value that was pasted or read from a file often ends with a line break.
@@ -33,6 +36,7 @@ impl Config {
         };
         fill(&mut self.s3_endpoint, &["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]);
         fill(&mut self.s3_region, &["AWS_REGION", "AWS_DEFAULT_REGION"]);
+
         // The three keys belong together, so they all come from the settings or all from the environment.
         let keys = [&mut self.s3_access_key_id, &mut self.s3_secret_access_key, &mut self.s3_session_token];
         let is_set = keys.iter().any(|key| !key.is_empty());
@@ -41,6 +45,7 @@ impl Config {
         {
             fill(key, if is_set { &[] } else { std::slice::from_ref(&name) });
         }
+
         self.bucket_and_prefix()?;
         self.check_service()?;
         self.has_keys().map(drop)
@@ -110,11 +115,12 @@ impl Config {
     pub(super) fn s3_client(&self, network: &Network) -> Result<(AmazonS3, Name), String> {
         let (bucket, prefix) = self.bucket_and_prefix()?;
         // Without a key, the library asks the cloud's metadata service.
-        let mut builder = match self.has_keys()? {
-            true => AmazonS3Builder::new()
+        let mut builder = if self.has_keys()? {
+            AmazonS3Builder::new()
                 .with_access_key_id(&self.s3_access_key_id)
-                .with_secret_access_key(&self.s3_secret_access_key),
-            false => AmazonS3Builder::from_env(),
+                .with_secret_access_key(&self.s3_secret_access_key)
+        } else {
+            AmazonS3Builder::from_env()
         };
         if !self.s3_session_token.is_empty() {
             builder = builder.with_token(&self.s3_session_token);
@@ -122,6 +128,7 @@ impl Config {
         if !self.s3_region.is_empty() {
             builder = builder.with_region(&self.s3_region);
         }
+
         let endpoint = Url::parse(&self.s3_endpoint).ok();
         if let Some(endpoint) = &endpoint {
             builder =
@@ -136,6 +143,7 @@ impl Config {
             max_retries: RETRIES_MAX,
             retry_timeout: RETRY_TIMEOUT,
         };
+
         // Not every service has the request that deletes many objects.
         let builder = builder.with_client_options(options).with_retry(retry).with_disable_bulk_delete(true);
         let client = builder.with_bucket_name(bucket).build().map_err(|error| error.to_string())?;

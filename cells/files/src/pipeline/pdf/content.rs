@@ -181,6 +181,7 @@ impl<'a> Reader<'a> {
             let operation = operation?;
             let operator = operation.operator.as_str();
             let operands = &operation.operands;
+
             state.apply(operator, operands);
             match operator {
                 "q" => saved.push(state.clone()),
@@ -206,6 +207,7 @@ impl<'a> Reader<'a> {
                 }
                 _ => {}
             }
+
             ensure!(self.glyphs.len() < GLYPHS_MAX, "a page has more than {GLYPHS_MAX} glyphs");
             ensure!(
                 saved.len() + spans.len() < STATES_MAX,

@@ -47,6 +47,7 @@ impl<'a> Font<'a> {
             Some((_, encoding)) => Codes::Legacy(encoding),
             None => Codes::Identity,
         };
+
         let encoding = font.get_font_encoding_with_limit(document, PART_BYTES_MAX).ok();
         let mut read = Self {
             name: name(b"BaseFont").into_owned(),
@@ -60,13 +61,15 @@ impl<'a> Font<'a> {
             unit: 0.001,
             height: 1.0,
         };
-        if let Some(descendant) =
-            descendant.filter(|_| codes == Codes::Identity || cmap.starts_with("Identity"))
+
+        if (codes == Codes::Identity || cmap.starts_with("Identity"))
+            && let Some(descendant) = descendant
         {
             read.add_composite_widths(document, descendant);
         }
         let first = get(b"FirstChar").and_then(|code| code.as_i64().ok()).unwrap_or(0);
         read.add_widths(first, elements(document, get(b"Widths")));
+
         // A Type 3 font has units of its own. Its widest glyph is about as wide as a line is high.
         if let Some(unit) = elements(document, get(b"FontMatrix")).find_map(|unit| unit.as_float().ok()) {
             read.unit = unit.abs();

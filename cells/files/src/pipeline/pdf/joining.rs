@@ -24,11 +24,13 @@ impl Text {
         let Some(first) = line.chars().next() else { return };
         let start = &line[..line.floor_char_boundary(CONTEXT_BYTES_MAX)];
         let start = start.match_indices(' ').nth(1).map_or(start, |(at, _)| &start[..at]);
+
         match self.unfinished.take() {
             Some((end, _)) if first.is_lowercase() => self.alternatives += &format!("\n{end}{start}"),
             Some((end, lines)) if lines < LINES_BETWEEN_MAX => self.unfinished = Some((end, lines + 1)),
             _ => {}
         }
+
         let stem = self.body.strip_suffix(HYPHENS).filter(|stem| stem.ends_with(char::is_alphanumeric));
         if let Some(stem) = stem {
             let end = &stem[stem.floor_char_boundary(stem.len().saturating_sub(CONTEXT_BYTES_MAX))..];
@@ -37,6 +39,7 @@ impl Text {
             let is_one_word =
                 is_between_letters && !(first.is_uppercase() && end.ends_with(char::is_lowercase));
             let (likely, other) = if is_one_word { ("", "-") } else { ("-", "") };
+
             self.body.pop();
             self.body.push_str(likely);
             if is_between_letters {

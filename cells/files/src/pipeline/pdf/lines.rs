@@ -72,6 +72,7 @@ fn with_marks_attached(glyphs: Vec<Glyph>) -> Vec<Glyph> {
         if is_mark && glyph.text.contains(|c| ('\u{590}'..'\u{900}').contains(&c)) {
             continue;
         }
+
         match all.last_mut() {
             Some(last) if is_mark && (!glyph.text.is_empty() || glyph.end <= glyph.start) => {
                 last.text.push_str(&glyph.text);

@@ -54,12 +54,15 @@ pub(super) fn text(bytes: &[u8]) -> anyhow::Result<String> {
     let mut parts = Vec::new();
     for (entry, name) in archive.file_names_raw().enumerate() {
         let rank = PARTS.iter().position(|start| name.starts_with(start.as_bytes()));
-        // The length puts `slide2` before `slide10`.
-        parts.extend(
-            rank.filter(|_| name.ends_with(b".xml")).map(|rank| (rank, name.len(), name.to_vec(), entry)),
-        );
+        if name.ends_with(b".xml")
+            && let Some(rank) = rank
+        {
+            // The length puts `slide2` before `slide10`.
+            parts.push((rank, name.len(), name.to_vec(), entry));
+        }
     }
     parts.sort_unstable();
+
     let mut text = String::new();
     let mut failure = None;
     for (.., entry) in parts {
@@ -82,6 +85,7 @@ fn add_part(part: impl Read, text: &mut String) -> anyhow::Result<()> {
     while text.len() < TEXT_BYTES_MAX {
         buffer.clear();
         let event = reader.read_event_into(&mut buffer)?;
+
         let name = match &event {
             Event::Start(element) | Event::Empty(element) => element.local_name().into_inner(),
             Event::End(element) => element.local_name().into_inner(),
@@ -91,6 +95,7 @@ fn add_part(part: impl Read, text: &mut String) -> anyhow::Result<()> {
         {
             text.push(' ');
         }
+
         match event {
             Event::Eof => break,
             Event::Start(element) => {
