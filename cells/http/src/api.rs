@@ -85,7 +85,7 @@ pub(super) async fn call(
     let bearer = bearer(&request).map(str::to_owned);
     let takes_files = ["files.upload", "users.setPhoto"].contains(&method.as_str());
     let expected = if takes_files { BodyKind::ArgumentsAndFile } else { BodyKind::Arguments };
-    let client = basic_credentials(&request).filter(|_| method.starts_with("oauth."));
+    let client = if method.starts_with("oauth.") { basic_credentials(&request) } else { None };
     let key = idempotency_key(&request);
     let answer = run_call(gateway, request, expected, async |context, mut args| {
         args.extend(client.into_iter().flatten());
@@ -106,8 +106,10 @@ fn idempotency_key(request: &Request<RequestBody>) -> Option<String> {
 fn basic_credentials(request: &Request<RequestBody>) -> Option<[(String, serde_json::Value); 2]> {
     let (scheme, credentials) =
         request.headers().get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
-    let credentials =
-        BASE64_STANDARD.decode(credentials.trim()).ok().filter(|_| scheme.eq_ignore_ascii_case("basic"))?;
+    if !scheme.eq_ignore_ascii_case("basic") {
+        return None;
+    }
+    let credentials = BASE64_STANDARD.decode(credentials.trim()).ok()?;
     let credentials = String::from_utf8(credentials).ok()?;
     let (id, secret) = credentials.split_once(':')?;
     Some([("client_id".to_owned(), id.into()), ("client_secret".to_owned(), secret.into())])
@@ -137,6 +139,7 @@ pub(super) async fn handle_post(
             _ => webhook::call(context, path, args).await,
         })
     });
+
     Box::pin(answer).await.unwrap_or_else(|why| {
         let (status, error) = match why.error() {
             code::RATELIMITED => return refusal(&why),
@@ -210,6 +213,7 @@ async fn arguments(
     };
     let kind_is =
         |name: &str| kind.is_some_and(|kind| kind.trim_start().to_ascii_lowercase().starts_with(name));
+
     if expected == BodyKind::ArgumentsAndFile && kind_is("multipart/") {
         let query = args::parse(None, query, b"", &[]).map_err(RequestRefusal::named)?;
         let token = bearer.or_else(|| args::text(&query, "token"));
@@ -217,6 +221,7 @@ async fn arguments(
         let fields = fields.into_iter().map(|(name, value)| (name, value.into()));
         return Ok(query.into_iter().chain(fields).collect());
     }
+
     let body = read(gateway, body, lease).await?;
     let many = |count: usize| {
         let message = format!("more than {max} arguments");
@@ -227,6 +232,7 @@ async fn arguments(
         }
     };
     many(separators_in(query.unwrap_or_default().as_bytes()))?;
+
     let is_payload = expected == BodyKind::Payload;
     let is_json_payload = is_payload && args::is_json(&body);
     let mut fields = Vec::new();
@@ -238,6 +244,7 @@ async fn arguments(
     if !is_json_payload && (is_form_payload || kind_is("application/x-www-form-urlencoded")) {
         many(separators_in(&body))?;
     }
+
     let parse = if is_payload { args::parse_payload } else { args::parse };
     let args = parse(kind, query, &body, &fields).map_err(RequestRefusal::named)?;
     many(args.len())?;
@@ -267,6 +274,7 @@ pub(super) async fn read(
     if hyper::body::Body::size_hint(&body).lower() > max as u64 {
         return Err(too_large());
     }
+
     let limit = Duration::from_millis(config.body_timeout_ms);
     match gateway.0.host.timeout(limit, collect(&gateway.0.host, Limited::new(body, max), lease)).await {
         Ok(Ok(full_body)) => full_body.ok_or_else(|| RequestRefusal::named(code::RATELIMITED)),

@@ -29,6 +29,7 @@ pub(super) async fn download<B>(gateway: &Gateway, route: Route<'_>, request: &R
         count_refusal("transfers_max");
         return page::refusal(StatusCode::SERVICE_UNAVAILABLE, code::RATELIMITED, Some(1));
     };
+
     let limit = Duration::from_millis(gateway.0.config.call_timeout_ms);
     let opening = async {
         match (route, bearer(request)) {
@@ -49,8 +50,9 @@ pub(super) async fn download<B>(gateway: &Gateway, route: Route<'_>, request: &R
             return page::refusal(StatusCode::SERVICE_UNAVAILABLE, code::SERVICE_UNAVAILABLE, Some(1));
         }
     };
-    if let Some(url) =
-        file.signed_url(gateway.0.host.now_us()).filter(|_| may_redirect(route, request.headers()))
+
+    if let Some(url) = file.signed_url(gateway.0.host.now_us())
+        && may_redirect(route, request.headers())
     {
         return redirect(url);
     }
@@ -88,6 +90,7 @@ async fn respond(
     if lists_tag(request_headers, header::IF_MATCH, |tag| tag == etag) == Some(false) {
         return page::refusal(StatusCode::PRECONDITION_FAILED, code::PRECONDITION_FAILED, None);
     }
+
     let is_cached =
         lists_tag(request_headers, header::IF_NONE_MATCH, |tag| tag.trim_start_matches("W/") == etag)
             == Some(true);
@@ -101,6 +104,7 @@ async fn respond(
             return answer;
         }
     };
+
     let response_body = if method == Method::HEAD || is_cached {
         crate::full_body("")
     } else {
@@ -115,6 +119,7 @@ async fn respond(
             Err(failure) => return refusal(&failure),
         }
     };
+
     let mut answer = Response::new(response_body).with_status(status);
     let headers = answer.headers_mut();
     set(headers, header::ETAG, etag);
@@ -224,7 +229,10 @@ enum RequestedRange {
 /// `If-Range` that is not the file's entity tag.
 fn requested_range(headers: &HeaderMap, size: u64, etag: &str) -> RequestedRange {
     let is_current = headers.get(header::IF_RANGE).is_none_or(|known| known == etag);
-    let range = headers.get(header::RANGE).filter(|_| is_current);
+    if !is_current {
+        return RequestedRange::All;
+    }
+    let range = headers.get(header::RANGE);
     let range = range.and_then(|range| range.to_str().ok()?.strip_prefix("bytes=")?.split_once('-'));
     let Some((first, last)) = range else { return RequestedRange::All };
     let range = match (first.trim().parse::<u64>(), last.trim().parse::<u64>()) {

@@ -161,6 +161,7 @@ impl Forwarder<'_> {
         if !routing_key::may_have_key(head.uri.path()) {
             return local(Request::from_parts(head, body)).await;
         }
+
         let Ok(permit) = self.gateway.0.calls.try_acquire() else {
             count_refusal("calls_max");
             return page::refusal(StatusCode::TOO_MANY_REQUESTS, code::RATELIMITED, Some(1));
@@ -172,6 +173,7 @@ impl Forwarder<'_> {
         }
         let key = Box::pin(self.routing_key(&head, &body.start)).await;
         drop(permit);
+
         let Some(key) = key else { return local(Request::from_parts(head, body)).await };
         self.prepare(&mut head, address);
         if body.rest.is_none() && awaiting::is_requested(&head) {
@@ -226,6 +228,7 @@ impl Forwarder<'_> {
             Home::Here => return Ok(Box::pin(self.serve_here(workspace, head, body, local)).await),
             Home::Peer(region) => region,
         };
+
         set(&mut head, WORKSPACE, workspace.map_or("", WorkspaceId::as_str));
         if body.rest.is_some() {
             let probe = Request::get("/healthz").header(WORKSPACE, &head.headers[WORKSPACE]);
@@ -236,6 +239,7 @@ impl Forwarder<'_> {
                 return Ok(response);
             }
         }
+
         metrics::counter!("waggle_forwarded_requests_total", "to" => region.to_string()).increment(1);
         Box::pin(connections.send(region, Request::from_parts(head, body.for_attempt()))).await
     }
@@ -270,9 +274,10 @@ impl Forwarder<'_> {
             Some(workspace) => self.context.router.require_home(workspace).await.is_ok(),
             None => true,
         };
-        let response = match may_serve {
-            true => local(Request::from_parts(head, body.for_attempt())).await,
-            false => failure(&head, SendError::NotApplied),
+        let response = if may_serve {
+            local(Request::from_parts(head, body.for_attempt())).await
+        } else {
+            failure(&head, SendError::NotApplied)
         };
         if SendError::reported_by(&response).is_some() && self.has_left(workspace).await {
             return response.with_header(MOVED, "1");

@@ -124,6 +124,7 @@ pub(super) async fn serve<S: MovableStream>(
     let extra_idle = Duration::from_millis(config.keep_alive_ms).saturating_sub(head);
     let stalled = Duration::from_millis(config.write_timeout_ms);
     let head_bytes_max = config.header_bytes_max.saturating_mul(PARSED_HEAD_FACTOR);
+
     let mut builder = Builder::new();
     builder
         .timer(HeaderTimer::new(host.clone(), extra_idle, Arc::clone(&answered)))
@@ -131,6 +132,7 @@ pub(super) async fn serve<S: MovableStream>(
         .max_header_size(head_bytes_max)
         .max_buf_size(head_bytes_max.max(BUFFER_BYTES_MIN))
         .half_close(true);
+
     let peer = permit.peer();
     let permit = Mutex::new(ConnectionPermit::Handshake(permit));
     let http_conn = Arc::new(HttpConnection {
@@ -141,9 +143,11 @@ pub(super) async fn serve<S: MovableStream>(
         answered,
         upgrade: Mutex::default(),
     });
+
     let io = TokioIo::new(WriteTimeout::new(stream, host.clone(), stalled));
     let mut connection = builder.serve_connection(io, HttpService(Arc::clone(&http_conn)));
     let ended = drive(&mut connection, &http_conn).await;
+
     let parts = connection.into_parts();
     let mut stream = parts.io.into_inner().into_inner();
     let agreed = http_conn.upgrade.lock().take();
@@ -206,6 +210,7 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, mut request: Request<Re
     let client = http_conn.client(&request).map(tracing::field::display);
     let span = tracing::info_span!("request", %id, method = %request.method(), route = label, client);
     let since = gateway.0.host.monotonic();
+
     let origin = cors::allowed_origin(gateway, route, request.headers());
     let is_rehearsal = gateway.node().is_some_and(|node| node.is_rehearsal());
     let notice = is_rehearsal.then(|| crate::rehearsal::Notice::prepare(route, request.headers_mut()));
@@ -217,6 +222,7 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, mut request: Request<Re
             page::refusal(StatusCode::SERVICE_UNAVAILABLE, code::TOO_MANY_CONNECTIONS, Some(1)).closing()
         }
     };
+
     if let Some(notice) = notice {
         notice.add_to(&mut answer);
     }
@@ -231,6 +237,7 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, mut request: Request<Re
     let id = HeaderValue::try_from(id).expect("hexadecimal digits are a valid header value");
     // A forwarded request keeps the id that is in its home's log.
     answer.headers_mut().entry(REQUEST_ID).or_insert(id);
+
     let took = gateway.0.host.monotonic().saturating_sub(since);
     let status = answer.status().as_u16().to_string();
     metrics::counter!("waggle_http_requests_total", "route" => label, "status" => status).increment(1);
@@ -295,6 +302,7 @@ async fn serve_route(
     if crate::scim::path(request.uri().path()).is_some() {
         return Box::pin(crate::scim::serve(gateway, request)).await;
     }
+
     let (methods, allowed): (&[&str], _) = match route {
         Route::Api(_) | Route::Authorize | Route::Unsubscribe(_) => (&["GET", "POST"], "GET, POST"),
         Route::Webhook(_) | Route::Respond(_) | Route::Web(_) => (&["POST"], "POST"),
@@ -305,6 +313,7 @@ async fn serve_route(
     if !methods.contains(&request.method().as_str()) {
         return page::wrong_method(allowed);
     }
+
     match route {
         Route::Api(method) => Box::pin(api::call(gateway, method, request, id)).await,
         Route::Webhook(_) | Route::Respond(_) => Box::pin(api::handle_post(gateway, route, request)).await,

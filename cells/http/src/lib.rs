@@ -165,9 +165,11 @@ impl Gateway {
         let draining = CancellationToken::new();
         let closed = CancellationToken::new();
         let ids = host.entropy().fork("request ids");
+
         for limit in LIMITS {
             metrics::counter!("waggle_gateway_refusals_total", "limit" => limit).increment(0);
         }
+
         Self(Arc::new(Shared {
             tls_turns: HandshakeTurns::new(host.shards()),
             host,

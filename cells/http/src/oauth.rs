@@ -51,6 +51,7 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) 
     keys.retain(|_| !is_answer || site.is_own_origin(request.headers()));
     let query = request.uri().query().unwrap_or_default().to_owned();
     let accepted = page::accepted_language(request.headers());
+
     let answer = api::run_call(gateway, request, api::BodyKind::Arguments, async |context, mut args| {
         let question = match AuthorizationRequest::read(context, &args).await {
             Ok(question) => question,
@@ -59,6 +60,7 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) 
                 return error_page(language_of(context, &accounts, accepted).await, &failure.code);
             }
         };
+
         // The form names the session that it showed, because another tab may have signed in since.
         let Form { answer, session: shown, team, token, .. } = Form::parse(&args);
         let key = keys.iter().find(|key| shown.as_ref().is_none_or(|shown| *shown == key.hash()));
@@ -73,6 +75,7 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) 
             Some("deny") if is_answer => Ok(question.deny()),
             _ => Err(""),
         };
+
         match answer {
             Ok(url) => redirect(accepted, &url),
             Err(alert) => {
@@ -83,6 +86,7 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) 
             }
         }
     });
+
     Box::pin(answer).await.unwrap_or_else(|why| {
         if !is_answer || why.error() != code::INTERNAL_ERROR {
             return why.finish(error_page(accepted, why.error()));
@@ -145,6 +149,7 @@ fn account_fields(language: Language, accounts: &[Account], query: &str) -> Stri
         let advice = language.fill("{sign_in}, or enter a token.", &[("sign_in", &link)]);
         return format!("<p>{advice}</p>{token}");
     }
+
     let bold = |text: &str| format!("<b>{}</b>", page::escaped(text));
     let choice = |(at, Account { hash, me, workspace_name }): (usize, &Account)| {
         let label = language.fill(
@@ -159,6 +164,7 @@ fn account_fields(language: Language, accounts: &[Account], query: &str) -> Stri
             _ => format!("<br><label>{} {label}</label>", input("radio")),
         }
     };
+
     let choices: String = accounts.iter().enumerate().map(choice).collect();
     format!(
         "<p>{}</p><details><summary>{}</summary>{token}</details>",
@@ -240,17 +246,20 @@ fn consent_page(
         [] => String::new(),
         scopes => format!("<p>{}</p><ul>{}</ul>", language.text(head), list(scopes)),
     };
-    let channel = match question.wants_channel() {
-        true => format!(
+
+    let channel = if question.wants_channel() {
+        format!(
             "<p><label>{}<br><input name=\"channel\" placeholder=\"general\"></label></p>",
             language.text("Channel to post to"),
-        ),
-        false => String::new(),
+        )
+    } else {
+        String::new()
     };
     let alert = match alert {
         "" => String::new(),
         alert => format!("<p role=\"alert\"><b>{}</b></p>", language.text(alert)),
     };
+
     let url = format!("<code>{}</code>", page::escaped(&question.redirect_url));
     let text = format!(
         "{alert}{}{}<form method=\"post\">{channel}{account}\

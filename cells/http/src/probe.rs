@@ -78,6 +78,7 @@ pub(crate) async fn answer(
         first_seen: first_seen(request.headers()),
         has_credentials: [AUTHORIZATION, COOKIE].iter().all(|name| request.headers().contains_key(name)),
     };
+
     let mut body = Limited::new(request.into_body(), BODY_BYTES_MAX);
     let discard = async {
         while let Some(frame) = body.frame().await {
@@ -88,6 +89,7 @@ pub(crate) async fn answer(
     if !matches!(gateway.0.host.timeout(BODY_TIMEOUT, discard).await, Ok(Some(()))) {
         return page::refusal(StatusCode::REQUEST_TIMEOUT, code::REQUEST_TIMEOUT, None).closing();
     }
+
     let mut answer = page::json(StatusCode::OK, &serde_json::json!(arrival));
     // At a file's path, a cache must get the instructions that a real file has.
     downloads::allow_caching(answer.headers_mut(), route);

@@ -89,6 +89,8 @@ pub async fn deliver(host: &Host, policy: &mut impl Policy, mut body: RequestBod
             Ok(response) => return Ok(response),
             Err(error) => may_have_applied |= error == SendError::Unknown,
         }
+
+        // A streamed body can be sent only once.
         if (may_have_applied && !policy.is_repeatable()) || (is_streamed && body.rest.is_none()) {
             break;
         }

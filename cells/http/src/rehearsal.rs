@@ -36,7 +36,10 @@ impl Notice {
         headers.insert(HEADER, HeaderValue::from_static("true"));
         let is_html =
             headers.get(header::CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"));
-        let Some(body) = whole_body(response).filter(|_| self.is_page && is_html) else { return };
+        if !self.is_page || !is_html {
+            return;
+        }
+        let Some(body) = whole_body(response) else { return };
 
         let mut html = String::from_utf8_lossy(&body).into_owned();
         let text = self.language.text("Rehearsal: this is a copy, not the real server.");

@@ -27,7 +27,9 @@ impl RequestBody {
 
     /// Reads until the body ends or more than `bytes_max` have been read. Cancel-safe.
     pub async fn read_ahead(&mut self, bytes_max: usize) -> hyper::Result<()> {
-        while let Some(rest) = self.rest.as_mut().filter(|_| self.start.len() <= bytes_max) {
+        while self.start.len() <= bytes_max
+            && let Some(rest) = self.rest.as_mut()
+        {
             match rest.frame().await.transpose()?.map(|frame| frame.into_data().unwrap_or_default()) {
                 Some(data) => self.push(data),
                 None => self.rest = None,

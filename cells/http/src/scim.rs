@@ -27,6 +27,7 @@ pub(super) async fn serve(gateway: &Gateway, request: Request<RequestBody>) -> H
         count_refusal("calls_max");
         return to_http(&Response::error(429, BUSY));
     };
+
     let token = bearer(&request).unwrap_or_default().to_owned();
     let (head, body) = request.into_parts();
     let mut lease = Lease::for_request(&gateway.0.host);
@@ -41,6 +42,7 @@ pub(super) async fn serve(gateway: &Gateway, request: Request<RequestBody>) -> H
             return why.finish(to_http(&Response::error(413, "The body is too large. Nothing was changed.")));
         }
     };
+
     let path = path(head.uri.path()).unwrap_or_default();
     let query = head.uri.query().unwrap_or_default();
     let call = scim::call(&node.context, &token, head.method.as_str(), path, query, &body);

@@ -83,6 +83,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
         if self.state != SocketState::Open || self.mid_frame {
             return Poll::Ready(None);
         }
+
         loop {
             if self.context.is_none()
                 && let Err(error) = ready!(self.transport.poll_fill(cx))
@@ -98,11 +99,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
                 }
                 Err(e) => return Poll::Ready(self.failed(e)),
             };
+
             self.transport.record_frame(message.len());
             self.control_pending |= message.is_ping() || message.is_close();
             if (message.is_ping() || message.is_pong()) && self.controls.too_many(&self.limits) {
                 return Poll::Ready(self.refused(SocketError::Protocol("too many pings or pongs".into())));
             }
+
             match message {
                 Message::Text(text) => return Poll::Ready(Some(Ok(Incoming::Text(text.into())))),
                 Message::Binary(bytes) => return Poll::Ready(Some(Ok(Incoming::Binary(bytes)))),
@@ -161,9 +164,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
 
     /// Flushes tungstenite's pending pongs and close frames.
     fn poll_control(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), SocketError>> {
-        let Some(context) = self.context.as_mut().filter(|_| self.control_pending) else {
+        if !self.control_pending {
             return Poll::Ready(Ok(()));
-        };
+        }
+        let Some(context) = self.context.as_mut() else { return Poll::Ready(Ok(())) };
         match context.flush(&mut self.transport.adapter(cx)) {
             Ok(()) => {
                 self.control_pending = false;

@@ -122,8 +122,10 @@ pub(crate) fn refuse_large_headers(
     if bytes <= limit {
         return None;
     }
+
     metrics::counter!("waggle_http_errors_total", "kind" => "header_bytes_max").increment(1);
     report_large_headers(gateway, peer);
+
     let language = page::accepted_language(request.headers());
     let message = language.fill(
         "The request's headers have {bytes} bytes, but the server accepts only {limit}. Delete this site's cookies, \

@@ -64,10 +64,12 @@ impl Tls {
             host.sleep(POLL_INTERVAL).await;
             let source = files.clone();
             let Some(read) = host.blocking(move || source.read()).await else { return };
+            // Two equal reads in a row keep a half-written pair of files from being loaded.
             if std::mem::replace(&mut previous, read.clone()) != read || read.as_ref() == Ok(&loaded) {
                 reported = None;
                 continue;
             }
+
             // Invalid files are tried at each poll, because a certificate that is not valid yet becomes valid.
             match read.and_then(|pair| self.replace(&files, &pair, host.now_us()).map(|()| pair)) {
                 Ok(pair) => {

@@ -96,19 +96,24 @@ async fn negotiate<B>(
                 .with_header(header::UPGRADE, "websocket");
             Box::new(answer.with_header(header::SEC_WEBSOCKET_VERSION, "13"))
         })?;
-    let node = gateway.node().filter(|_| gateway.phase() == Phase::Ready).ok_or_else(unavailable)?;
-    if node.gateway.relocations().refuses_clients(node.context.host.monotonic()) {
+
+    let node = gateway.node().ok_or_else(unavailable)?;
+    if gateway.phase() != Phase::Ready
+        || node.gateway.relocations().refuses_clients(node.context.host.monotonic())
+    {
         return Err(unavailable());
     }
     let form = match route {
         Route::Rtm(_) | Route::App(_) => WireForm::Rtm,
         _ => native_form(request, &mut answer)?,
     };
+
     node.gateway.admission().check_breaker().map_err(|refusal| Box::new(refusal_response(&refusal)))?;
     let permit = node.gateway.try_admit().map_err(|refusal| {
         count_refusal("sessions_max");
         Box::new(refusal_response(&refusal))
     })?;
+
     let tickets = &node.context.tickets;
     let kind = match route {
         // An invalid ticket is reported after the upgrade, as an RTM error frame.
@@ -206,6 +211,7 @@ impl PendingUpgrade {
                 });
             }
         };
+
         let packed = match stream.pack() {
             Ok(packed) => packed,
             Err(error) => return tracing::warn!(%error, "cannot move the connection to its shard"),

@@ -118,6 +118,7 @@ async fn receive_file(
     let boundary = kind.and_then(|kind| multer::parse_boundary(kind).ok());
     let body = request.into_body();
     file_upload.check_size(body.size_hint().lower().saturating_sub(MULTIPART_OVERHEAD_MAX))?;
+
     let mut pieces = BodyChunks { body, should_yield: false };
     let Some(boundary) = boundary else {
         while let Some(piece) =
@@ -127,6 +128,7 @@ async fn receive_file(
         }
         return Ok(file_upload.finish().await?.1);
     };
+
     let mut parts = multipart::open(pieces, boundary);
     while let Some(part) = with_idle_timeout(gateway, parts.next_field()).await?.map_err(malformed)? {
         if is_file(&part) {
@@ -190,6 +192,7 @@ pub(super) async fn fields(
             "too many concurrent file transfers".into(),
         ));
     };
+
     let invalid = |_| RequestRefusal::named(code::INVALID_FORM_DATA);
     let boundary = multer::parse_boundary(kind).map_err(invalid)?;
     let mut parts = multipart::open(BodyChunks { body, should_yield: false }, boundary);
@@ -203,6 +206,7 @@ pub(super) async fn fields(
             let message = format!("more than {} parts", config.args_max);
             return Err(RequestRefusal::limit(code::INVALID_ARGUMENTS, "args_max", message));
         }
+
         let name = part.name().unwrap_or_default().to_owned();
         if !is_argument(&part) {
             let metadata = UploadMetadata {
@@ -218,6 +222,7 @@ pub(super) async fn fields(
             fields.push(("file".to_owned(), bring.await.map_err(call_refusal)?.to_string()));
             continue;
         }
+
         let mut text = Vec::new();
         let part_type = multipart::content_type(part.headers());
         while let Some(piece) =
@@ -231,6 +236,7 @@ pub(super) async fn fields(
             }
             text.extend_from_slice(&piece);
         }
+
         let text = args::part_text(kind, part_type.as_deref(), &text).map_err(RequestRefusal::named)?;
         if name == "token" && token.is_none() {
             token = Some(text.clone());

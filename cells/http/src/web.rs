@@ -49,6 +49,7 @@ pub(super) async fn call(
     if let Some(action) = action.strip_prefix("console/") {
         return Box::pin(console::call(gateway, action, request, client.address)).await;
     }
+
     let language = page::accepted_language(request.headers());
     if gateway.node().is_none() {
         return failure(language, &Failure::named(code::SERVICE_UNAVAILABLE));
@@ -57,6 +58,7 @@ pub(super) async fn call(
     if !site.is_own_page(request.headers()) {
         return failure(language, &Failure::named(code::BAD_ORIGIN));
     }
+
     let headers = request.headers().clone();
     let user_agent = request.headers().get(header::USER_AGENT).map(HeaderValue::as_bytes);
     let user_agent = String::from_utf8_lossy(user_agent.unwrap_or_default()).into_owned();
@@ -68,6 +70,7 @@ pub(super) async fn call(
             Ok(key) => key,
             Err(why) => return failure(language, &why),
         };
+
         let request =
             actors_accounts::Request { action, args, key, user_agent: &user_agent, address: client.limited };
         let answer = match action.strip_prefix("admin/") {
@@ -90,6 +93,7 @@ pub(super) async fn call(
             Ok(done) => done,
             Err(why) => return failure(language, &why),
         };
+
         if action == "info" && has_other_workspaces(gateway).await {
             body.insert("workspace".into(), serde_json::Value::Null);
         }
@@ -99,6 +103,7 @@ pub(super) async fn call(
                 body.insert("region_origins".into(), site.regions_with_session(&headers).into());
             }
         }
+
         let workspace = body.get("team").and_then(|team| team["id"].as_str()).unwrap_or_default();
         let session = (request.key.as_ref(), workspace);
         let cookies = Box::pin(workspaces::apply(gateway, context, &site, &headers, change, session)).await;
@@ -107,6 +112,7 @@ pub(super) async fn call(
         answer.headers_mut().extend(cookies);
         answer
     });
+
     let answer = Box::pin(answer).await;
     answer.unwrap_or_else(|why| why.finish(failure(language, &Failure::named(why.error().to_owned()))))
 }

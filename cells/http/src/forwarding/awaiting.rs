@@ -41,6 +41,7 @@ impl Forwarder<'_> {
         if first.extensions().get::<NoHome>().is_none() {
             return first;
         }
+
         let Ok(_permit) = self.state.awaiting.try_acquire() else {
             count_refusal("calls_max");
             return failure(head, SendError::Unknown);

@@ -85,11 +85,10 @@ impl Connections {
         // An upload may take long. The home ends it if it stalls.
         let is_streamed = request.body().rest.is_some();
         let sent = Box::pin(pooled.connection.send(request, permit));
-        let mut response = match is_streamed {
-            true => sent.await?,
-            false => {
-                self.host.timeout(self.response_timeout, sent).await.map_err(|_| SendError::Unknown)??
-            }
+        let mut response = if is_streamed {
+            sent.await?
+        } else {
+            self.host.timeout(self.response_timeout, sent).await.map_err(|_| SendError::Unknown)??
         };
         if response.status() == StatusCode::SWITCHING_PROTOCOLS {
             response.extensions_mut().insert(pooled.node_lost);

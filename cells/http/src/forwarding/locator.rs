@@ -92,12 +92,14 @@ impl Forwarder<'_> {
             }
             return Ok(place);
         }
+
         let mut is_new = cached.is_none();
         let mut place = match cached {
             Some(place) => place,
             None if *key == RoutingKey::Only => Box::pin(self.only_workspace(self.matches(key).await?)).await,
             None => Box::pin(self.search(key)).await?,
         };
+
         if let Some(workspace) = &place.workspace {
             // While this store is down, the cached home stands, unless it is known to be replaced.
             let own = self.describe(workspace).await;
@@ -114,6 +116,7 @@ impl Forwarder<'_> {
                 is_new = true;
             }
         }
+
         if is_new {
             places.insert(key, &place, host.monotonic());
         }
@@ -165,7 +168,7 @@ impl Forwarder<'_> {
                 all.extend(places.into_iter().filter_map(|place| place.workspace));
             }
         }
-        let workspace = all.pop_first().filter(|_| all.is_empty());
+        let workspace = if all.len() == 1 { all.pop_first() } else { None };
         Place {
             home: if workspace.is_some() { Home::Changing } else { Home::Here },
             workspace,
@@ -205,6 +208,7 @@ impl Forwarder<'_> {
                 store.workspace_page(None, 2).await?.rows.into_iter().map(|(id, _)| id).collect()
             }
         };
+
         let mut found = Vec::new();
         for workspace in &workspaces {
             found.push(self.describe(workspace).await?);

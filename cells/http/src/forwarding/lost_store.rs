@@ -57,6 +57,7 @@ impl Forwarder<'_> {
                 .as_ref()
                 .is_some_and(|id| place.generation >= self.context.router.last_generation(id))
         };
+
         let place = match (key, cached) {
             // A ticket names its node, so the usual search needs no store.
             (RoutingKey::Issuer(_), _) => return None,

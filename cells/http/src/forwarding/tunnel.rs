@@ -90,6 +90,7 @@ impl Forwarder<'_> {
                 }
             }
         };
+
         let last = match tunnel {
             Ok(tunnel) => {
                 Box::pin(self.copy(tunnel, client, read)).await;
@@ -97,6 +98,7 @@ impl Forwarder<'_> {
             }
             Err(code) => frame::close(&code.into()),
         };
+
         let closing = async {
             if client.write_all(&last).await.is_ok() {
                 linger(&mut client).await;
@@ -116,6 +118,7 @@ impl Forwarder<'_> {
         let limits = &self.gateway.0.socket_limits;
         let mut parser = limits.context();
         let mut parsed = 0;
+
         while read.len() <= 2 * limits.frame_bytes_max {
             let mut unparsed = Preview(&read[parsed..]);
             let message = parser.read(&mut unparsed);

@@ -55,7 +55,10 @@ pub(crate) fn media_type(name: &str) -> Option<&'static str> {
         part.starts_with(|c: char| c.is_ascii_alphanumeric())
             && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
     };
-    let (_, extension) = name.rsplit_once('.').filter(|_| name.split('/').all(is_plain))?;
+    if !name.split('/').all(is_plain) {
+        return None;
+    }
+    let (_, extension) = name.rsplit_once('.')?;
     MEDIA_TYPES.iter().find(|(known, _)| *known == extension).map(|(_, kind)| *kind)
 }
 

@@ -74,9 +74,11 @@ pub(super) async fn call(
         let why = "this node is starting, or has only the role store; try again, or use another node";
         return refusal(StatusCode::SERVICE_UNAVAILABLE, code::SERVICE_UNAVAILABLE, why);
     };
+
     let name = if site.is_secure { SECURE_COOKIE } else { COOKIE };
     let cookie = cookies(request.headers()).find(|cookie| cookie.name() == name);
     let key = cookie.map(|cookie| cookie.value().to_owned()).unwrap_or_default();
+
     let invalid =
         || refusal(StatusCode::BAD_REQUEST, code::INVALID_BODY, "the body must be a small JSON object");
     let mut lease = cluster::memory::Lease::for_request(&gateway.0.host);
@@ -85,6 +87,7 @@ pub(super) async fn call(
         Err(why) => return why.finish(invalid()),
     };
     let Ok(body @ Value::Object(_)) = serde_json::from_slice(&body) else { return invalid() };
+
     match console(ConsoleRequest { action: action.to_owned(), body, key, address }).await {
         ConsoleResponse::Reply(reply) => answer(StatusCode::OK, "ok", &reply),
         ConsoleResponse::Refused(status, code, why) => refusal(status, code, &why),

@@ -61,7 +61,10 @@ impl Site {
 
     /// Returns a request's `Origin`, if the pages of that origin may use their session in every storing region.
     pub(crate) fn listed_origin<'a>(&self, headers: &'a HeaderMap) -> Option<&'a HeaderValue> {
-        let origin = headers.get(header::ORIGIN).filter(|_| !self.region_origins.is_empty())?;
+        if self.region_origins.is_empty() {
+            return None;
+        }
+        let origin = headers.get(header::ORIGIN)?;
         self.region_origins.iter().chain(&self.public_origin).any(|listed| origin == listed).then_some(origin)
     }
 
@@ -89,7 +92,7 @@ impl Site {
     pub(crate) fn is_own_origin(&self, headers: &HeaderMap) -> bool {
         let text = |name| headers.get(name).and_then(|value: &HeaderValue| value.to_str().ok());
         let Some(origin) = text(header::ORIGIN) else { return false };
-        let plain = origin.strip_prefix("http://").filter(|_| !self.is_secure);
+        let plain = if self.is_secure { None } else { origin.strip_prefix("http://") };
         let host = origin.strip_prefix("https://").or(plain);
         self.public_origin.as_deref() == Some(origin) || (host.is_some() && host == text(header::HOST))
     }

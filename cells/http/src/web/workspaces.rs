@@ -53,6 +53,7 @@ pub(super) async fn apply(
         }
         CookieChange::Set(value) => {
             site.set_cookie(&mut response, "", Some(value));
+
             let mut kept = 1;
             for (name, key) in site.session_cookies(request) {
                 let own = match (name.as_str(), gateway.forwarder()) {
@@ -67,6 +68,7 @@ pub(super) async fn apply(
                     }
                     continue;
                 }
+
                 // The browser forgets this session, so it must not stay valid.
                 let ended = match gateway.forwarder() {
                     Some(forwarder) => forwarder.sign_out(&key).await,
