@@ -81,9 +81,11 @@ fn read(topics: &Topics, cursors: &Weak<Cursors>, start: Offset) -> Result<(), C
     // The client needs a group's name, although it never joins the group.
     client.set("group.id", &topic).set("enable.auto.commit", "false").set("auto.offset.reset", "earliest");
     let consumer: BaseConsumer = client.set("enable.partition.eof", "true").create().map_err(failed)?;
+
     let mut partitions = TopicPartitionList::new();
     partitions.add_partition_offset(&topic, 0, start).map_err(failed)?;
     consumer.assign(&partitions).map_err(failed)?;
+
     loop {
         let polled = consumer.poll(POLL_TIMEOUT);
         let Some(cursors) = cursors.upgrade() else { return Ok(()) };

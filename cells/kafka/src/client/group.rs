@@ -74,12 +74,14 @@ impl Reader<'_> {
         let consumer: BaseConsumer<Context> =
             client.create_with_context(Context::default()).map_err(|error| self.error(error))?;
         consumer.subscribe(&[&topics.config.topic]).map_err(|error| self.error(error))?;
+
         let mut check_at = Duration::ZERO;
         while !deliveries.is_closed() {
             if topics.host.monotonic() >= check_at && consumer.context().is_member() {
                 self.check(&consumer);
                 check_at = topics.host.monotonic() + CHECK_INTERVAL;
             }
+
             let (done, completed) = oneshot::channel();
             let delivery = self.receive(&consumer, done)?;
             if delivery.is_reassigned || !consumer.context().is_member() {
@@ -87,6 +89,7 @@ impl Reader<'_> {
                 self.publish();
                 check_at = Duration::ZERO;
             }
+
             if delivery.records.is_empty() && !delivery.is_reassigned {
                 continue;
             }
@@ -112,6 +115,7 @@ impl Reader<'_> {
         let mut published_us = self.topics.host.now_us();
         let mut timeout = POLL_TIMEOUT;
         let mut has_more = false;
+
         while !has_more && let Some(polled) = consumer.poll(std::mem::take(&mut timeout)) {
             match polled {
                 Ok(message) => {
@@ -127,6 +131,7 @@ impl Reader<'_> {
                 Err(error) => self.fail(self.error(consumer.context().explain(&error))),
             }
         }
+
         let is_reassigned = consumer.context().take_is_reassigned();
         Ok(Delivery { records, published_us, is_reassigned, has_more, done })
     }

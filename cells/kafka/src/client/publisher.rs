@@ -71,7 +71,9 @@ impl Publisher {
         let mut cursors = Vec::new();
         for (batch, name) in batches.iter().zip(&names) {
             let name = name.as_str();
-            events.extend(batch.has_gap.then(|| (name, Vec::new())));
+            if batch.has_gap {
+                events.push((name, Vec::new()));
+            }
             for event in &batch.events {
                 let fits = event.encoded_len() <= EVENT_BYTES_MAX;
                 events.push((name, if fits { event.encode_to_vec() } else { Vec::new() }));
@@ -79,6 +81,7 @@ impl Publisher {
             let cursor = self.positions.next(&batch.log, batch.end()).await?;
             cursors.push((self.topics.cursor_key(&batch.log), cursor));
         }
+
         self.send(producer, &self.topics.config.topic, events).await?;
         let records =
             cursors.iter().map(|(key, cursor)| (key.as_str(), cursor.encode().into_bytes())).collect();

@@ -65,6 +65,7 @@ impl Topics {
             security,
             creation: Default::default(),
         };
+
         let this = topics.clone();
         topics.host.spawn_critical("kafka topics", async move {
             while let Err(error) = this.create().await {
@@ -134,6 +135,7 @@ impl Topics {
         if self.on_thread(Self::exist).await? {
             return Ok(());
         }
+
         let failed = |cause: &dyn Display| self.error("create the topics", cause);
         let admin: AdminClient<DefaultClientContext> =
             self.client().create().map_err(|error| failed(&error))?;
@@ -148,6 +150,7 @@ impl Topics {
             ];
             admin.create_topics(&topics, &AdminOptions::new().request_timeout(Some(TIMEOUT))).await
         };
+
         // Dropping a client waits for its threads.
         self.host.blocking(move || drop(admin)).await;
         let mut errors = request.map_err(|error| failed(&error))?.into_iter().filter_map(Result::err);
