@@ -61,6 +61,7 @@ impl DataDirectory {
         DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(unusable)?;
         // An absolute path survives a change of working directory and can be shown to operators.
         let path = fs::canonicalize(path).map_err(unusable)?;
+
         let mut lock = OpenOptions::new()
             .read(true)
             .write(true)
@@ -78,6 +79,7 @@ impl DataDirectory {
                 return Err(DirectoryError::InUse { path, pid: text.trim().parse().ok() });
             }
         }
+
         let write = |lock: &mut File| {
             lock.set_len(0)?;
             lock.rewind()?;

@@ -107,6 +107,7 @@ impl Machine {
             .thread_name("waggle-reader")
             .max_blocking_threads(Threads::or_cores(0).max(READ_THREADS_MIN).min(threads.blocking_max.max(1)))
             .build()?;
+
         let stopping = CancellationToken::new();
         let mut shards = Vec::new();
         let mut handles = Vec::new();
@@ -115,6 +116,7 @@ impl Machine {
             shards.push(thread);
             handles.push(handle);
         }
+
         let os = Arc::new(OsHost {
             started: Instant::now(),
             main: main.handle().clone(),

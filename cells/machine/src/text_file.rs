@@ -32,10 +32,10 @@ fn decode(bytes: &[u8]) -> Result<String, String> {
     };
     let (encoding, mark_length) = Encoding::for_bom(bytes).unwrap_or((expected, 0));
     let (text, is_malformed) = encoding.decode_without_bom_handling(&bytes[mark_length..]);
-    match line_with(&text, char::REPLACEMENT_CHARACTER).filter(|_| is_malformed) {
-        Some(line) => Err(format!("line {line} is not valid {}; save the file as UTF-8", encoding.name())),
-        None => Ok(text.into_owned()),
+    if is_malformed && let Some(line) = line_with(&text, char::REPLACEMENT_CHARACTER) {
+        return Err(format!("line {line} is not valid {}; save the file as UTF-8", encoding.name()));
     }
+    Ok(text.into_owned())
 }
 
 fn without_code_fence(text: &str) -> &str {
