@@ -91,6 +91,7 @@ impl Server {
             let invalid = || not_signed_in("this link is invalid, has expired or was already used");
             return Ok(key.map_or_else(invalid, |key| ConsoleResponse::SetCookie(key, SESSION_TTL)));
         }
+
         let Some(grant) = self.session(&request.key).await? else {
             return Ok(not_signed_in("the console is open only to operators"));
         };

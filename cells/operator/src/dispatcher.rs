@@ -103,9 +103,10 @@ impl Dispatcher {
     ) -> Result<(OpenEntry, Option<WorkspaceEntry>), StoreError> {
         let context = self.context();
         let typed = self.action(caller, request);
-        let named = match is_regional(&request.verb) {
-            true => None,
-            false => workspace::named_by(context, &request.args).await?,
+        let named = if is_regional(&request.verb) {
+            None
+        } else {
+            workspace::named_by(context, &request.args).await?
         };
         let Some((command, id)) = describe(&request.verb).zip(named) else {
             return Ok((self.audit.begin(typed).await?, None));

@@ -161,6 +161,7 @@ pub async fn serve(listener: UnixListener, host: Host, service: OperatorService)
     if let Some(certificates) = &service.certificates {
         remote::server::serve(&host, &certificates.links, dispatcher.clone());
     }
+
     loop {
         let stream = match listener.accept().await {
             Ok((stream, _)) => stream,
@@ -170,6 +171,7 @@ pub async fn serve(listener: UnixListener, host: Host, service: OperatorService)
                 continue;
             }
         };
+
         match Arc::clone(&permits).try_acquire_owned() {
             Ok(permit) => {
                 let host_in = host.clone();
@@ -214,6 +216,7 @@ async fn serve_connection(stream: UnixStream, host: &Host, dispatcher: &Dispatch
         if count == 0 {
             return Ok(());
         }
+
         let is_complete = line.ends_with(b"\n");
         let reply = match serde_json::from_slice::<Request>(&line) {
             _ if !is_complete => Reply::refused(
@@ -223,6 +226,7 @@ async fn serve_connection(stream: UnixStream, host: &Host, dispatcher: &Dispatch
             Err(error) => Reply::refused(OperatorErrorKind::Usage, format!("invalid request: {error}")),
             Ok(request) => dispatcher.dispatch(&caller, &request).await,
         };
+
         let mut bytes = serde_json::to_vec(&reply)?;
         bytes.push(b'\n');
         host.timeout(REQUEST_TIMEOUT, writing.write_all(&bytes))
@@ -236,11 +240,13 @@ async fn serve_connection(stream: UnixStream, host: &Host, dispatcher: &Dispatch
 
 async fn run(service: &OperatorService, request: &Request) -> Reply {
     let effect = commands::describe(&request.verb).map(|command| command.effect);
-    match matches!(effect, Some(Effect::FrequentRead | Effect::Batch)) {
+    if matches!(effect, Some(Effect::FrequentRead | Effect::Batch)) {
         // Log at debug level, because an import, an export or an open console sends thousands of these.
-        true => tracing::debug!(verb = request.verb, "operator"),
-        false => tracing::info!(verb = request.verb, "operator"),
+        tracing::debug!(verb = request.verb, "operator");
+    } else {
+        tracing::info!(verb = request.verb, "operator");
     }
+
     let (result, has_changed) = changes::track(service.node.operate(&request.verb, &request.args)).await;
     match result {
         Ok(mut result) => {

@@ -21,12 +21,12 @@ impl SocketPath {
     /// Fails if the path is too long and its folder cannot be opened.
     pub fn of(path: &Path) -> io::Result<Self> {
         let is_long = path.as_os_str().len() > ADDRESS_BYTES_MAX;
-        let Some((folder, name)) = path.parent().zip(path.file_name()).filter(|_| is_long) else {
-            return Ok(Self { path: path.to_owned(), _folder: None });
-        };
-        let folder = File::open(folder)?;
-        let path = Path::new("/proc/self/fd").join(folder.as_raw_fd().to_string()).join(name);
-        Ok(Self { path, _folder: Some(folder) })
+        if is_long && let Some((folder, name)) = path.parent().zip(path.file_name()) {
+            let folder = File::open(folder)?;
+            let path = Path::new("/proc/self/fd").join(folder.as_raw_fd().to_string()).join(name);
+            return Ok(Self { path, _folder: Some(folder) });
+        }
+        Ok(Self { path: path.to_owned(), _folder: None })
     }
 }
 

@@ -73,6 +73,7 @@ impl Actor for Operator {
             respond(port, &Reply::refused(OperatorErrorKind::Usage, "a connection carries only one request"));
             return Ok(());
         };
+
         let dispatcher = self.dispatcher.clone();
         let revocations = self.revocations.clone();
         self.host.spawn("operator", async move {

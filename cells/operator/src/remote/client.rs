@@ -70,6 +70,7 @@ async fn exchange(address: &RemoteAddress, request: &Request) -> Result<Reply, F
         let why = format!("a request must have at most {LINE_BYTES_MAX} bytes");
         return Ok(Reply::refused(OperatorErrorKind::Usage, why));
     }
+
     let connect_timeout = CONNECT_TIMEOUT.min(address.timeout);
     let mut connect_deadline = pin!(tokio::time::sleep(connect_timeout));
     let deadline = tokio::time::sleep(address.timeout);
@@ -77,6 +78,7 @@ async fn exchange(address: &RemoteAddress, request: &Request) -> Result<Reply, F
         greeted = Box::pin(connect(address)) => greeted.map_err(explain)?,
         () = &mut connect_deadline => return Err(timed_out(connect_timeout).into()),
     };
+
     let ticket = match greeting {
         Greeting::Ticket(ticket) => ticket,
         Greeting::Busy => return Ok(Reply::busy()),
@@ -91,11 +93,13 @@ async fn exchange(address: &RemoteAddress, request: &Request) -> Result<Reply, F
             );
         }
     };
+
     let (pipe, copying) = relay(stream);
     let mut copying = Box::pin(copying);
     let (server, _) = Box::pin(Actor::spawn(None, node_server(&random_text()?).map_err(other)?, ()))
         .await
         .map_err(other)?;
+
     let calling = async {
         let operator = tokio::select! {
             operator = find_operator(&server, pipe) => operator?,
@@ -114,6 +118,7 @@ async fn exchange(address: &RemoteAddress, request: &Request) -> Result<Reply, F
         reply.map_err(Failure::Sent)
     };
     let reply = calling.await;
+
     // This removes the actors from the library's registry. It fails only if they have already stopped.
     let _ = server.kill_and_wait(Some(CONNECT_TIMEOUT)).await;
     reply

@@ -65,12 +65,14 @@ impl Server {
             tracing::warn!(%address, certificate, "rejected an operator connection: its certificate is revoked");
             return self.greet(&mut stream, &Greeting::Revoked).await;
         }
+
         let supervisor = self.supervisor().await?;
         let ticket = random_text()?;
         let caller = Caller { who, via: "tls", from: address.ip().to_string() };
         self.operator
             .tickets()
             .insert(ticket.clone(), Admission { caller, certificate, _permit: permit.clone() });
+
         let serving = Box::pin(async {
             self.greet(&mut stream, &Greeting::Ticket(ticket.clone())).await?;
             let (pipe, copying) = relay(&mut stream);
