@@ -109,7 +109,10 @@ impl HyperHttpClient {
         for _ in 0..redirects_max {
             // 303 is excluded: it says that the request was processed, so posting it again would repeat its effect.
             let is_redirect = matches!(response.status, 301 | 302 | 307 | 308);
-            let Some(next) = headers.get(header::LOCATION).filter(|_| is_redirect) else { break };
+            if !is_redirect {
+                break;
+            }
+            let Some(next) = headers.get(header::LOCATION) else { break };
             url = redirect_target(&url, &String::from_utf8_lossy(next.as_bytes()))?;
             (response, headers) = match self.exchange(&url, &webhook, deadline).await {
                 // The app's first URL was reached, so this counts as an attempt.
@@ -136,6 +139,7 @@ impl HyperHttpClient {
         let request = request.body(Full::<Bytes>::from(webhook.body.clone()));
         let mut request =
             request.map_err(|error| DeliveryError::Unreached(format!("invalid request: {error}")))?;
+
         let connection = capture_connection(&mut request);
         let exchange = Box::pin(async {
             let response = self.send(&target, request).await?;
@@ -143,6 +147,7 @@ impl HyperHttpClient {
         });
         match self.host.timeout(deadline.saturating_sub(self.host.monotonic()), exchange).await {
             Ok(result) => result,
+            // With a connection, the server may have received the request.
             Err(_) if connection.connection_metadata().is_some() => Err(DeliveryError::Late),
             Err(_) => Err(connect_timeout(&self.config)),
         }
@@ -202,9 +207,10 @@ fn connect_timeout(config: &Config) -> DeliveryError {
 
 fn delivery_error(error: &legacy::Error) -> DeliveryError {
     let cause = error.source().map_or_else(|| error.to_string(), ToString::to_string);
-    match error.is_connect() {
-        true => DeliveryError::Unreached(cause),
-        false => DeliveryError::Lost(format!("the connection was lost: {cause}")),
+    if error.is_connect() {
+        DeliveryError::Unreached(cause)
+    } else {
+        DeliveryError::Lost(format!("the connection was lost: {cause}"))
     }
 }
 

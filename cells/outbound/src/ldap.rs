@@ -58,11 +58,13 @@ impl GuardedClient {
         if !self.config.private && !PUBLIC_PORTS.contains(&port) {
             return Err(format!("port {port} is not one of LDAP's (outbound.private)"));
         }
+
         let addresses =
             resolve_any_port(&self.config, name, port).await.map_err(|error| error.to_string())?;
         let connected = connect_any(&self.host, tcp_attempts(addresses)).await;
         let mut tcp = connected.map_err(|error| format!("cannot connect: {error}"))?;
         let _ = tcp.set_nodelay(true); // only affects latency
+
         if !is_ldaps {
             // The address decides, because a name such as localhost can resolve to any.
             let is_loopback = tcp.peer_addr().is_ok_and(|peer| peer.ip().to_canonical().is_loopback());
@@ -73,6 +75,7 @@ impl GuardedClient {
                 format!("StartTLS failed, so no password was sent: {error}; enable it on the server, or use ldaps://")
             })?;
         }
+
         let name =
             ServerName::try_from(name.to_owned()).map_err(|error| format!("invalid host name: {error}"))?;
         let tls = Box::pin(self.tls(server.ca_certificates)?.connect(name, tcp)).await;

@@ -47,6 +47,7 @@ pub fn start_with(
         pusher: None,
         push_delay: delay("push_delay_ms", config.push_delay_ms)?,
     };
+
     if !config.smtp_url.is_empty() {
         settings.mailer = Some(
             Arc::new(smtp::SmtpMailer::new(&node.context, config, added, public_url)?) as Arc<dyn Mailer>
@@ -56,6 +57,7 @@ pub fn start_with(
         let pusher = push::WebPusher::new(&node.context, outbound, &config.push_contact, public_url)?;
         settings.pusher = Some(Arc::new(pusher) as Arc<dyn Pusher>);
     }
+
     Notifier::start(&node.context, settings, owns_channels);
     Ok(())
 }

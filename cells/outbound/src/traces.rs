@@ -119,7 +119,10 @@ impl Exporter {
                 }
                 Err(DeliveryError::Lost(why)) => (false, why),
             };
-            let Some(delay) = delays.next().filter(|_| may_retry) else { return Err(why) };
+            if !may_retry {
+                return Err(why);
+            }
+            let Some(delay) = delays.next() else { return Err(why) };
             self.host.sleep(delay).await;
         }
     }

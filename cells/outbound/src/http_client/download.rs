@@ -40,10 +40,12 @@ pub(super) async fn get(
         let request = request.header(header::USER_AGENT, "Waggle").body(Full::<Bytes>::default());
         let response = Box::pin(client.send(&target, request.map_err(|error| invalid(&error))?)).await;
         let (head, body) = response?.into_parts();
+
         let text = |name: header::HeaderName| {
             head.headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned())
         };
-        let Some(location) = text(header::LOCATION).filter(|_| head.status.is_redirection()) else {
+        let location = if head.status.is_redirection() { text(header::LOCATION) } else { None };
+        let Some(location) = location else {
             let lost = |error: hyper::Error| DeliveryError::Lost(format!("the connection was lost: {error}"));
             let pieces = StreamExt::boxed(TryStreamExt::map_err(body.into_data_stream(), lost));
             let content_type = text(header::CONTENT_TYPE).unwrap_or_default().to_ascii_lowercase();
@@ -51,6 +53,7 @@ pub(super) async fn get(
             let file = RemoteFile { status: head.status.as_u16(), content_type, pieces };
             return Ok(Response::new(url.into(), file, encoding));
         };
+
         let next = url.join(&location).map_err(|error| invalid(&error))?;
         if next.scheme() != "https" && (url.scheme() == "https" || next.scheme() != "http") {
             return Err(DeliveryError::Lost("a redirect leaves HTTPS".into()));

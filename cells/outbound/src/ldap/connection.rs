@@ -61,6 +61,7 @@ pub(super) async fn start(
     let settings = LdapConnSettings::new().set_std_stream(StdStream::Unix(far));
     let (driver, ldap) =
         Box::pin(LdapConnAsync::with_settings(settings, "ldapi://unused")).await.map_err(failed)?;
+
     let ended = Arc::new(OnceLock::new());
     let cause = Arc::clone(&ended);
     host.spawn("ldap connection", async move {

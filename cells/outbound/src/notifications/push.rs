@@ -113,16 +113,19 @@ impl Pusher for WebPusher {
             let request = self.request(&key, &device, payload);
             let request =
                 request.ok_or_else(|| SendError::Gone("the subscription is not usable".to_owned()))?;
+
             let client = self.client.get_or_init(|| {
                 HyperHttpClient::with_network(self.host.clone(), self.outbound.clone(), self.network.clone())
             });
             let unreachable =
                 |error| SendError::Unreachable(format!("cannot reach the push service: {error}"));
             let (response, headers) = client.deliver(request, REDIRECTS_MAX).await.map_err(unreachable)?;
+
             let retry_after = headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok());
             if let Some(until_us) = retry_after.and_then(|text| pause_end_us(text, self.host.now_us())) {
                 self.pauses.lock().insert(device.endpoint.clone(), until_us);
             }
+
             let reason = || reason(&device, &response);
             match response.status {
                 200..=299 => Ok(()),

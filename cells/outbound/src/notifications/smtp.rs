@@ -52,6 +52,7 @@ impl SmtpMailer {
         }
         let builder = AsyncSmtpTransport::<Tokio1Executor>::from_url(&config.smtp_url);
         let mut builder = builder.map_err(|error| invalid(&error))?;
+
         let has_login = !config.smtp_username.is_empty();
         if has_login && url.scheme() != "smtps" && url.query() != Some("tls=required") {
             return Err("notifications.smtp_username needs smtps:// or ?tls=required in smtp_url".into());
@@ -65,6 +66,7 @@ impl SmtpMailer {
             let password = password.trim_end_matches(['\r', '\n']).to_owned();
             builder = builder.credentials(Credentials::new(config.smtp_username.clone(), password));
         }
+
         let from = config.from.parse::<Mailbox>().map_err(|error| {
             format!(
                 "notifications.from: {:?} is not an address such as waggle@example.org: {error}",
@@ -74,6 +76,7 @@ impl SmtpMailer {
         if url.path().trim_matches('/').is_empty() {
             builder = builder.hello_name(ClientId::Domain(hello_name(public_url, from.email.domain())));
         }
+
         Ok(Self {
             builder,
             username: config.smtp_username.clone(),
@@ -110,6 +113,7 @@ impl SmtpMailer {
         // A recipient whose name has header characters is addressed without it.
         let is_plain = |char: char| char.is_alphanumeric() || " .-'".contains(char);
         let name = Some(mail.name).filter(|name| !name.is_empty() && name.chars().all(is_plain));
+
         let header = |name: &'static str, value: &str| {
             HeaderValue::new(HeaderName::new_from_ascii_str(name), value.to_owned())
         };
@@ -120,6 +124,7 @@ impl SmtpMailer {
                 .raw_header(header("List-Unsubscribe", &format!("<{}>", mail.unsubscribe_url)))
                 .raw_header(header("List-Unsubscribe-Post", "List-Unsubscribe=One-Click"));
         }
+
         builder
             .envelope(envelope.map_err(|error| invalid(&error))?)
             .from(self.from.clone())

@@ -32,6 +32,7 @@ fn spans(trace: &Trace, ids: &Entropy) -> Vec<Span> {
     let new_trace = || (u128::from(new_id()) << 64) | u128::from(new_id());
     let trace_id = post.parent.map_or_else(new_trace, |parent| parent.trace_id);
     let span_ids: Vec<u64> = trace.spans.iter().map(|_| new_id()).collect();
+
     let mut encoded = Vec::new();
     for (span, id) in trace.spans.iter().zip(&span_ids) {
         let count = |(name, count): (&&str, &u32)| {
@@ -51,6 +52,7 @@ fn spans(trace: &Trace, ids: &Entropy) -> Vec<Span> {
                 (post.parent.map(|parent| parent.span_id), SpanKind::Server)
             }
         };
+
         encoded.push(Span {
             trace_id: trace_id.to_be_bytes().to_vec(),
             span_id: id.to_be_bytes().to_vec(),

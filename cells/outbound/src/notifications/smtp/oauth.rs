@@ -143,6 +143,7 @@ impl AccessTokens {
         if let Some((_, newer)) = rotated.as_ref().filter(|(old, _)| in_file.as_ref() == Some(old)) {
             secrets.refresh_token = Some(newer.clone());
         }
+
         // Following a redirect would give the secrets to another server.
         let (response, _) = self.client.deliver(self.request(&secrets), 0).await.map_err(|error| {
             SendError::Unreachable(format!("cannot reach notifications.smtp_oauth_token_url: {error}"))
@@ -157,6 +158,7 @@ impl AccessTokens {
                 one_line(&secrets.remove_from(reason.join(": ")))
             )));
         };
+
         if let Some(pair) = in_file.zip(body.refresh_token.filter(|token| !token.is_empty())) {
             *rotated = Some(pair);
         }
