@@ -74,6 +74,7 @@ impl OpenSearchIndex {
                 "search.index may contain only lower-case letters, digits, - and _".into(),
             ));
         }
+
         let client = client::build(network)
             .map_err(|error| ConsumerError(format!("cannot create an HTTP client: {error}")))?;
         Ok(Self {
@@ -107,6 +108,7 @@ impl OpenSearchIndex {
         if let Some((user, password)) = &self.credentials {
             request = request.basic_auth(user, Some(password));
         }
+
         let failed = |error: reqwest::Error| {
             let first: &dyn std::error::Error = &error;
             self.error(std::iter::successors(Some(first), |error| error.source()).last().unwrap_or(first))
@@ -118,6 +120,7 @@ impl OpenSearchIndex {
         };
         let down = || self.error("it is unreachable, and requests resume when it responds");
         let response = response.ok_or_else(down)?.map_err(failed)?;
+
         let status = response.status();
         if status == StatusCode::UNAUTHORIZED {
             return Err(self.error("access was denied; check search.username and search.password_file"));
@@ -125,6 +128,7 @@ impl OpenSearchIndex {
         if status == StatusCode::PAYLOAD_TOO_LARGE {
             return Ok((status, Value::Null));
         }
+
         let bytes = response.bytes().await.map_err(failed)?;
         let body = serde_json::from_slice::<Value>(&bytes);
         if status == StatusCode::FORBIDDEN {
@@ -248,12 +252,14 @@ impl OpenSearchIndex {
             if chunk.iter().all(|operation| operation.starts_with("{\"delete\"")) {
                 body.push_str(REQUIRE_ALIAS);
             }
+
             let response = self.send(Method::POST, &path, body).await?;
             if response.0 == StatusCode::PAYLOAD_TOO_LARGE && chunk.len() > 1 {
                 self.bulk_bytes_max.fetch_min(bytes / 2, Ordering::Relaxed);
                 continue;
             }
             operations = rest;
+
             let reply = self.check(response).await?;
             let results = reply["items"].as_array().into_iter().flatten().filter_map(Value::as_object);
             let mut results = results.flat_map(|item| item.values());
@@ -376,15 +382,18 @@ impl Index for OpenSearchIndex {
             for change in &changes {
                 by_quarter.entry(quarters.of(change.us)).or_default().push(change_operation(change));
             }
+
             for (quarter, operations) in by_quarter {
                 let index = quarter.map_or_else(|| self.main(), |quarter| quarters.name(quarter));
                 self.bulk(&format!("{index}.alias"), &operations, true).await?;
             }
+
             // A new main index would accept a move from 0, although it lacks these changes.
             let starts_at_zero = cursors.iter().any(|(_, from, _)| *from == 0);
             if starts_at_zero && self.read_quarters().await?.is_none_or(|now| now.prefix != quarters.prefix) {
                 return Err(self.error("the index was replaced and is being rebuilt"));
             }
+
             let logs: Vec<LogId> = cursors.iter().map(|(log, ..)| log.clone()).collect();
             let current = self.cursor_documents(&logs).await?;
             let unmoved =

@@ -120,6 +120,7 @@ impl OpenFolder {
         // A commit shows its entries before it empties the buffer, so no message is missing from both.
         let searcher = self.reader.searcher();
         let newest_us = newest_us(&searcher)?;
+
         let mut new = Vec::new();
         let mut older = BTreeSet::new();
         for change in buffer.changes.get(workspace).into_iter().flat_map(FastMap::values) {
@@ -139,6 +140,7 @@ impl OpenFolder {
             }
         }
         drop(buffer);
+
         if !older.is_empty() {
             let outdated = Condition::All(vec![Condition::AnyTag(older), condition.clone()]);
             if searcher.search(&self.fields.query(workspace.as_str(), &outdated), &Count)? > 0 {

@@ -202,6 +202,7 @@ impl OpenFolder {
         for segment in searcher.segment_readers() {
             segments.push((segment, segment.fast_fields().u64(US)?.max_value()));
         }
+
         for &Change { ref workspace, ref channel, us, version, ref document } in changes {
             let key = message_key(workspace.as_str(), &tag::message(channel, us));
             // No entry is older than its message, so a new message is looked up in few segments or none.
@@ -210,6 +211,7 @@ impl OpenFolder {
             if known.is_some_and(|known| known > version) {
                 continue;
             }
+
             operations.extend(known.map(|_| UserOperation::Delete(fields.key(&key))));
             operations.push(UserOperation::Add(match document {
                 Some(document) => fields.message(&key, workspace, version, document),

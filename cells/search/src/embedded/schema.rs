@@ -110,9 +110,10 @@ impl Fields {
 
     /// Returns the term of the messages of a group that have this tag.
     pub(super) fn tag(&self, group: &str, tag: &str) -> Term {
-        match tag.starts_with(MESSAGE_TAG) {
-            true => self.key(&message_key(group, tag)),
-            false => Term::from_field_text(self.tags, tag),
+        if tag.starts_with(MESSAGE_TAG) {
+            self.key(&message_key(group, tag))
+        } else {
+            Term::from_field_text(self.tags, tag)
         }
     }
 
@@ -143,6 +144,7 @@ impl Fields {
         let tagged = |tag: &String| -> Box<dyn Query> {
             Box::new(TermQuery::new(self.tag(group, tag), IndexRecordOption::Basic))
         };
+
         match condition {
             Condition::Phrase(words) => match &words[..] {
                 [] => Box::new(EmptyQuery),

@@ -73,6 +73,7 @@ impl OpenFolder {
                 vec![self.reader.searcher()]
             }
         });
+
         let mut total = 0;
         let mut found = Vec::new();
         for searcher in &searchers.0 {
@@ -83,6 +84,7 @@ impl OpenFolder {
             total += count;
             found.extend(ranked.into_iter().map(|(rank, address)| (rank, searcher, address)));
         }
+
         found.sort_by(|a, b| a.0.total_cmp(&b.0));
         let mut hits = Vec::new();
         for (_, searcher, address) in found.into_iter().take(request.limit.max(1)) {

@@ -82,6 +82,7 @@ impl OpenSearchIndex {
             if missing.is_empty() {
                 return Ok(quarters);
             }
+
             let count = created.len();
             for quarter in &missing {
                 if created.insert(quarters.name(*quarter)) {
