@@ -94,6 +94,7 @@ impl Added {
                 "notifications.smtp_connections_max: {connections} is not between 1 and {CONNECTIONS_MAX}"
             ));
         }
+
         if base.smtp_url.is_empty() || !self.uses_oauth() {
             return Ok(());
         }
@@ -106,6 +107,7 @@ impl Added {
         if let Some((key, _)) = required.iter().find(|(_, is_missing)| *is_missing) {
             return Err(format!("notifications.{key} is required for an OAuth login"));
         }
+
         if !base.smtp_password_file.as_os_str().is_empty() {
             return Err("notifications.smtp_password_file must be empty for an OAuth login".to_owned());
         }
