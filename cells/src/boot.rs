@@ -148,7 +148,8 @@ impl RunningNode {
         // Clients come last, when every service is there.
         Box::pin(storing_regions::start_witness(&host, &config, &me)).await?;
         scrape.attach(node.as_ref());
-        open_gateway(&gateway, &me, node.clone().filter(|_| config.node.has_role("gateway")));
+        let for_clients = if config.node.has_role("gateway") { node.clone() } else { None };
+        open_gateway(&gateway, &me, for_clients);
         Ok(Self {
             ready,
             sign_in,
@@ -174,9 +175,10 @@ impl RunningNode {
     /// Completes when most nodes of the cluster use another store than this node's own. Stops the node at once, so that
     /// it acknowledges no further post, and returns the cause.
     pub(crate) async fn outnumbered(&self) -> String {
-        let Some(node) = self.node.as_ref().filter(|_| self.shares_own_store) else {
+        if !self.shares_own_store {
             return std::future::pending().await;
-        };
+        }
+        let Some(node) = &self.node else { return std::future::pending().await };
         loop {
             self.host.tick(STORE_CHECK_INTERVAL).await;
             if let Some(obstacle) = node.outnumbered() {
@@ -203,6 +205,7 @@ impl RunningNode {
             Some(node) => node.drain(window, limit).await,
             None => true,
         };
+
         self.gateway.close();
         let answered = async {
             while self.gateway.http_connections() > 0 {
@@ -211,6 +214,7 @@ impl RunningNode {
         };
         // Stop the actors only after the requests accepted before the listener closed have been answered.
         let answered = self.host.timeout(left(), answered).await.is_ok();
+
         if let Some(node) = &self.node {
             node.save_progress().await;
             if let Some(last_writes) = &self.last_writes {
@@ -220,6 +224,7 @@ impl RunningNode {
             node.context.host.cancel_tasks();
             node.stop_actors();
         }
+
         let closed = match &self.store {
             Some(store) => self.host.timeout(left(), store.close()).await.is_ok(),
             None => true,
@@ -318,8 +323,11 @@ async fn start_node(
 ) -> Result<Node, BootError> {
     let members = config.cluster.members.iter().map(|name| NodeId::parse(name));
     let mut members: BTreeSet<NodeId> = members.collect::<Result<_, _>>()?;
-    members.extend(config.node.has_role("channels").then(|| me.id.clone()));
+    if config.node.has_role("channels") {
+        members.insert(me.id.clone());
+    }
     let peering = Box::pin(storing_regions::connect(host, config, me, gateway, handles)).await?;
+
     let mut attempts = StartupRetry { host, attempts: 0 };
     loop {
         let peers = handles.map(|handles| Peers {

@@ -68,6 +68,7 @@ impl Surroundings {
                 "Set notifications.smtp_url and notifications.from",
             );
         }
+
         let login =
             cells_outbound::notifications::check_mail_login(node, config, &self.config.added.notifications);
         let result = node.context.host.timeout(MAIL_TIMEOUT, login).await;

@@ -162,6 +162,7 @@ async fn join(
     };
     let stamps = source.modified_times();
     let loaded = source.read()?;
+
     let (tcp, udp) = listen(host, &config.listen).await?;
     let address = match config.advertise.as_str() {
         "" => udp.address().map_err(|error| JoinError::Listen(config.listen.clone(), error))?,
@@ -169,6 +170,7 @@ async fn join(
     };
     let transport = TlsTransport::new(host, tcp, &loaded.credentials)?;
     loaded.report_expiry();
+
     let location = Some(regions.location());
     let is_remote = regions.location().is_remote;
     let links =
@@ -177,18 +179,21 @@ async fn join(
     if roles.has(Role::Gateway) || roles.has(Role::Channels) {
         links.limit_full_mesh(config.full_mesh_nodes_max);
     }
+
     let others: Vec<String> =
         config.seeds.iter().filter(|seed| **seed != *address.as_str()).cloned().collect();
     check_name_and_store(host, me, &links, store, &others).await?;
     let home_seeds =
         if is_remote { remote_region::find_seeds(&links, &config.seeds).await } else { Vec::new() };
     remote_region::check_seeds(me, &regions, &home_seeds)?;
+
     let seeds = config.seeds.iter().map(Address::parse).collect::<Result<_, _>>()?;
     let swim = Swim::new(gossip_identity(host, me, &address), seeds, SwimConfig::default(), host.entropy());
     let datagrams: Arc<dyn Datagrams> = if is_remote { Arc::new(NoDatagrams) } else { Arc::new(udp) };
     let gossip = Gossip::start(host, swim, &loaded.keys, datagrams);
     let rpc = Rpc::start_in_region(host, links.clone(), RegionTracker::new(me, regions));
     let name_lost = CancellationToken::new();
+
     let from_afar =
         if config.advertise_remote.is_empty() { address.as_str() } else { &config.advertise_remote };
     let directory = Directory::register(&rpc, &me.id, address.to_string(), from_afar.to_owned());
@@ -198,6 +203,7 @@ async fn join(
             RemoteDialler { host: host.clone(), links: links.clone(), rpc: rpc.clone(), directory, seeds };
         host.spawn_critical("remote region", dialler.run(home_seeds));
     }
+
     let reloader = CredentialReloader::new(host, source, stamps, links.clone(), Some(gossip.clone()));
     host.spawn_critical("renewal", reloader.run());
     let certificates = CertificateChecker {
@@ -252,14 +258,16 @@ async fn check_store(
     let named =
         join_all(queries).await.into_iter().zip(seeds).filter_map(|(store, seed)| Some((store?, seed)));
     let (same, others): (Vec<_>, Vec<_>) = named.partition(|(store, _)| *store == own.id);
-    match others.first().filter(|_| others.len() > same.len()) {
-        Some((theirs, seed)) => Err(JoinError::Region(format!(
+    if others.len() > same.len()
+        && let Some((theirs, seed)) = others.first()
+    {
+        return Err(JoinError::Region(format!(
             "cannot join the cluster: this node uses the store {own}, but the seed {seed} uses the store \
              {theirs:016x}. Nothing was started. Correct the database's URL, node.data or cluster.seeds. After a \
              restore or a copy, stop all nodes before you start any on the new store"
-        ))),
-        None => Ok(()),
+        )));
     }
+    Ok(())
 }
 
 /// Verifies that no seed is connected to another process with this node's name.
@@ -301,13 +309,17 @@ async fn watch_for_duplicate_name(
     let mut checked = 0;
     while gossip.changed().await {
         let view = gossip.view();
-        let Some(rival) = view.rival.as_ref().filter(|_| view.rivals != checked) else { continue };
+        if view.rivals == checked {
+            continue;
+        }
+        let Some(rival) = view.rival.as_ref() else { continue };
         // Gossip repeats the report for as long as two processes share the name.
         checked = view.rivals;
         let Ok(Some(incarnation)) = links.meet_namesake(&rival.link.to_string()).await else { continue };
         if links.outlives(&incarnation) {
             continue;
         }
+
         let boot = incarnation.boot;
         let address = rival.link.as_str();
         tracing::error!(%boot, address, "a newer process has taken over this node's name");

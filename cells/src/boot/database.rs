@@ -30,6 +30,7 @@ pub(super) async fn connect(host: &Host, config: &Settings) -> Result<Option<Ope
         check_no_database_is_forgotten(config)?;
         return Ok(None);
     };
+
     let embedded = config.node.data.join(STORE_FILE);
     if embedded.exists() {
         tracing::warn!(
@@ -38,6 +39,7 @@ pub(super) async fn connect(host: &Host, config: &Settings) -> Result<Option<Ope
         );
     }
     let opened = OpenDatabase::for_node(host, &database, !config.replication.peers.is_empty()).await?;
+
     // This follows the connection, so that a mistyped URL leaves no marker.
     let url = shown_url(&database);
     if let Some(last) = DatabaseMarker::read(&config.node.data).filter(|last| last.url() != url) {
@@ -66,10 +68,12 @@ pub(super) fn shown_url(database: &DatabaseConfig) -> String {
 /// source of an earlier copy.
 fn check_no_database_is_forgotten(config: &Settings) -> Result<(), DirectoryError> {
     let data = &config.node.data;
-    match DatabaseMarker::find(data).filter(|_| config.node.has_role("store")) {
-        Some(marker) => Err(DirectoryError::Unusable(data.clone(), marker.refusal())),
-        None => Ok(()),
+    if config.node.has_role("store")
+        && let Some(marker) = DatabaseMarker::find(data)
+    {
+        return Err(DirectoryError::Unusable(data.clone(), marker.refusal()));
     }
+    Ok(())
 }
 
 /// Keeps saving the node's latest writes, and keeps its health informed of the database's unsafe settings.
@@ -139,6 +143,7 @@ pub(super) async fn facts(
     own: Option<&Engine>,
 ) -> Result<Option<StoreFacts>, BootError> {
     let Some((store, _)) = own else { return Ok(None) };
+
     let established = async {
         let identity = match database {
             Some(database) => {
@@ -151,6 +156,7 @@ pub(super) async fn facts(
             }
             None => store_identity::establish(host, &**store).await?,
         };
+
         match establish_event_ids(host, &**store, config.cluster.is_clustered()).await {
             // The next start tries again.
             Ok(()) | Err(StoreError::Full(_) | StoreError::Damaged(_)) => {
@@ -159,6 +165,7 @@ pub(super) async fn facts(
             Err(error) => Err(error),
         }
     };
+
     match Box::pin(established).await {
         Ok(facts) => Ok(Some(facts)),
         Err(error @ (StoreError::Full(_) | StoreError::Damaged(_))) => {

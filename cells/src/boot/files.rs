@@ -33,6 +33,7 @@ pub(super) async fn open_for_node(
     {
         return Ok(None);
     }
+
     if !config.files.store.is_empty() {
         let blobs = S3Blobs::with_network(host.clone(), &config.files, network)?;
         match blobs.check().await {
@@ -43,6 +44,7 @@ pub(super) async fn open_for_node(
         }
         return Ok(Some(Storage { blobs: Arc::new(blobs), location: config.files.store.clone() }));
     }
+
     let Some(folder) = config.files_folder(data) else { return Ok(None) };
     match FolderBlobs::open(host.clone(), &folder) {
         Ok(blobs) => Ok(Some(Storage { location: blobs.location(), blobs: Arc::new(blobs) })),

@@ -44,10 +44,12 @@ impl NameCheck {
                 None => _ = self.witnesses.remove(&seed),
             }
         }
-        match (&self.confirmed, self.witnesses.is_empty()) {
-            (Some(_), _) => NameStatus::Taken,
-            (None, true) => NameStatus::Free,
-            (None, false) => NameStatus::Unknown,
+        if self.confirmed.is_some() {
+            NameStatus::Taken
+        } else if self.witnesses.is_empty() {
+            NameStatus::Free
+        } else {
+            NameStatus::Unknown
         }
     }
 

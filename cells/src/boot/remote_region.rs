@@ -65,7 +65,9 @@ pub(super) async fn find_seeds(links: &Links, addresses: &[String]) -> Vec<Seed>
 pub(super) fn check_seeds(me: &Node, regions: &RegionSettings, seeds: &[Seed]) -> Result<(), JoinError> {
     let home = &regions.home;
     let named = || seeds.iter().filter_map(|seed| Some((&seed.node.id, &seed.location.as_ref()?.region)));
-    if let Some((seed, region)) = named().next().filter(|_| named().all(|(_, region)| region != home)) {
+    if let Some((seed, region)) = named().next()
+        && named().all(|(_, region)| region != home)
+    {
         return Err(JoinError::Region(format!(
             "cluster.home_region names the unknown region {home}: the seed {seed} is in {region}. Nothing was \
              started. Correct cluster.home_region or cluster.seeds"

@@ -49,6 +49,7 @@ impl Scrape {
             gray_cells: Mutex::default(),
             judging: Arc::new(Semaphore::new(1)),
         });
+
         let address = &config.gateway.metrics_listen;
         if !address.is_empty() {
             let failed = |error| BootError::Listen(format!("{address} (gateway.metrics_listen)"), error);

@@ -78,7 +78,7 @@ pub(super) async fn start(
     let blobs = parts.storage.clone().map(|Storage { blobs, location }| {
         actors_regions::files::attach(context, Arc::new(CheckedStorage::attach(context, blobs, location)))
     });
-    if let Some(blobs) = blobs.filter(|_| is_gateway) {
+    if is_gateway && let Some(blobs) = blobs {
         actors_files::heif::attach(context, cells_files::pipeline::images::converter(&context.host));
         context.files.open_with(context, blobs, config.files.limits(), config.files.pipeline(&context.host));
     }

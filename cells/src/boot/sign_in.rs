@@ -26,6 +26,7 @@ pub(super) async fn prepare(node: &Node, data: &Path, base_url: &str, is_seeded:
     if !is_seeded && !file.exists() {
         return None;
     }
+
     let created = context.host.timeout(LINK_TIMEOUT, first_link(context)).await;
     let link = match created
         .map_err(|_| "timed out".to_owned())
@@ -37,6 +38,7 @@ pub(super) async fn prepare(node: &Node, data: &Path, base_url: &str, is_seeded:
             return None;
         }
     };
+
     match replace(&file, link.as_deref()) {
         Err(error) => tracing::warn!(%error, file = %file.display(), "cannot update the sign-in link's file"),
         Ok(()) if is_seeded => {

@@ -96,6 +96,7 @@ async fn start_links(
     let source = CredentialSource { folder, node: me.id.clone(), cell: me.cell.clone(), roles };
     let stamps = source.modified_times();
     let loaded = source.read()?;
+
     let listener = match config.replication.listen.as_str() {
         "" => None,
         address => {
@@ -104,6 +105,7 @@ async fn start_links(
     };
     let links = RegionLinks::start(host, (me, &region), listener, &loaded.credentials, listed, clients)
         .map_err(JoinError::Tls)?;
+
     loaded.report_expiry();
     host.spawn_critical(
         "region renewal",

@@ -87,11 +87,16 @@ impl Admin {
             eprintln!("waggle: warning: {}", super::terminal::escape_lines(warning));
         }
         let result = regions::wait(node, &request, result)?;
+
         let text =
             recovery::format(&request.verb, &result).or_else(|| regions::format(&request.verb, &result));
-        let text = text.filter(|_| !json);
-        let text = super::terminal::escape_lines(&text.unwrap_or_else(|| format_result(&result, json)));
+        let text = match text {
+            Some(text) if !json => text,
+            _ => format_result(&result, json),
+        };
+        let text = super::terminal::escape_lines(&text);
         output::print(format!("{text}\n").as_bytes()).map_err(|error| output::fail(&error))?;
+
         if regions::is_incomplete(&request.verb, &result) {
             return Err(ExitCode::FAILURE);
         }
@@ -120,25 +125,31 @@ fn run_offline(cluster: Cluster, json: bool) -> ExitCode {
 /// Formats a result for stdout: environment variables, a table, or just the new URL, token or id. Prints JSON if `json`
 /// is set or none of these applies.
 fn format_result(result: &Value, json: bool) -> String {
-    if let Some(lines) = app::environment(result).filter(|_| !json) {
+    if json {
+        return result.to_string();
+    }
+
+    if let Some(lines) = app::environment(result) {
         return lines;
     }
-    if let Some(table) = app::listing(result).filter(|_| !json) {
+    if let Some(table) = app::listing(result) {
         return table;
     }
-    if let Some(rows) = as_list(result).filter(|_| !json) {
+    if let Some(rows) = as_list(result) {
         let settings = parse::<Vec<_>>(&result["settings"]);
         return settings.map_or_else(|_| table::listing(rows), |settings| table::settings(&settings));
     }
     let word = ["url", "token", "id"].iter().find_map(|name| result[name].as_str());
-    match word {
-        Some(word) if !json => word.to_owned(),
-        _ => result.to_string(),
-    }
+    word.map_or_else(|| result.to_string(), str::to_owned)
 }
 
 /// Returns the result's array, if that is its only field, or the counts of a deletion's dry run.
 fn as_list(result: &Value) -> Option<&Vec<Value>> {
-    let mut all = result.as_object()?.values();
-    all.next()?.as_array().filter(|_| all.next().is_none()).or(result["counts"].as_array())
+    let fields = result.as_object()?;
+    if fields.len() == 1
+        && let Some(rows) = fields.values().find_map(Value::as_array)
+    {
+        return Some(rows);
+    }
+    result["counts"].as_array()
 }

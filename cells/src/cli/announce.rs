@@ -36,6 +36,7 @@ pub(super) fn announce_regions(
     let url = &ready.base_url;
     tracing::info!(url, "ready");
     telemetry.flush();
+
     let written = if terminal {
         let line = |at: &RegionReady| {
             let data = if at.data.is_empty() { String::new() } else { format!(", --node {}", at.data) };

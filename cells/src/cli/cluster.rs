@@ -194,9 +194,10 @@ fn ring(nodes: &[InCell<RingShare>]) -> String {
 
 fn overrides(result: &OverrideList) -> String {
     let rows = result.overrides.iter().map(|one| row![one.slot, one.node, one.origin, one.state, one.owner]);
-    let listed = match result.overrides.is_empty() {
-        true => "there are no overrides".to_owned(),
-        false => table(&["SLOT", "NODE", "ORIGIN", "STATE", "OWNER"], rows.collect()),
+    let listed = if result.overrides.is_empty() {
+        "there are no overrides".to_owned()
+    } else {
+        table(&["SLOT", "NODE", "ORIGIN", "STATE", "OWNER"], rows.collect())
     };
     format!("{listed}\nautomatic moves are {}", if result.auto_move { "on" } else { "off" })
 }

@@ -70,11 +70,13 @@ fn serve(
     let drain = Duration::from_millis(config.node.drain_timeout_ms);
     let machine = Machine::start(threads).context("cannot start the runtime threads")?;
     let host = machine.host();
+
     let run_node = async move {
         let mut stop = StopSignal::new(with_stdin)?;
         // With a handler installed, exceeding the file size limit fails the write, like a full disk, instead of killing
         // the process.
         let _file_size = signal(SignalKind::from_raw(libc::SIGXFSZ))?;
+
         // A node that is not ready has nothing to drain.
         let running = tokio::select! {
             biased;
@@ -82,6 +84,7 @@ fn serve(
             () = stop.requested() => return Ok((true, false)),
         };
         announce(&running.ready, running.sign_in.as_deref(), telemetry);
+
         let is_replaced = tokio::select! {
             () = stop.requested() => false,
             () = running.replaced() => true,
@@ -91,6 +94,7 @@ fn serve(
             ),
             cause = running.outnumbered() => bail!("exiting, because most nodes use another store: {cause}"),
         };
+
         tracing::info!(is_replaced, "draining");
         let drained = tokio::select! {
             drained = running.stop(drain) => drained,
@@ -98,6 +102,7 @@ fn serve(
         };
         anyhow::Ok((drained, is_replaced))
     };
+
     let drained = machine.block_on(async {
         tokio::select! {
             drained = Box::pin(run_node) => drained,
@@ -108,6 +113,7 @@ fn serve(
             ),
         }
     });
+
     let ended = machine.stop(THREAD_STOP_TIMEOUT);
     let (drained, is_replaced) = drained?;
     let clean = drained && ended;

@@ -19,10 +19,7 @@ pub(super) struct StopSignal {
 impl StopSignal {
     /// Installs the signal handlers.
     pub(super) fn new(with_stdin: bool) -> io::Result<Self> {
-        let stdin = match with_stdin {
-            true => Some(watch_stdin()?),
-            false => None,
-        };
+        let stdin = if with_stdin { Some(watch_stdin()?) } else { None };
         Ok(Self {
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,

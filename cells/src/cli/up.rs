@@ -62,6 +62,7 @@ impl Up {
         topology.regions = self.regions.map(usize::from);
         topology.region_round_trip = Duration::from_millis(self.region_rtt_ms.unwrap_or_default());
         topology.has_witness = self.witness;
+
         let storing = usize::from(self.storing_regions.unwrap_or(if self.witness { 2 } else { 1 }));
         let count = storing * topology.node_count(self.nodes.into());
         if count > NODES_MAX {
@@ -77,6 +78,7 @@ impl Up {
             );
             return Ok(ExitCode::from(exit::USAGE));
         }
+
         let prefixes: Vec<String> = (1..=storing).map(|number| format!("region-{number}:")).collect();
         if let Some(set) =
             self.region_set.iter().find(|set| !prefixes.iter().any(|prefix| set.starts_with(prefix)))
@@ -85,6 +87,7 @@ impl Up {
             eprintln!("waggle: --region-set {name}: must start with one of {}", prefixes.join(" "));
             return Ok(ExitCode::from(exit::USAGE));
         }
+
         let mut regions = Vec::new();
         let mut configs = Vec::new();
         for prefix in &prefixes {
@@ -98,6 +101,7 @@ impl Up {
             regions.push((options, topology.clone()));
             configs.push(config);
         }
+
         let telemetry = Telemetry::start(&configs[0].log)?;
         let code = up(regions, &telemetry);
         telemetry.flush();
@@ -120,6 +124,7 @@ impl Up {
         ];
         let mut sets = settings.set.clone();
         let mut config = cells_config::Settings::load(settings.sources(None, own))?;
+
         // This process runs the load balancer, and takes a part too.
         let budget =
             config.added.node.divided(processes as u64 + 1, cells_machine::memory::available_bytes());
@@ -134,6 +139,7 @@ impl Up {
                 "gateway.metrics_listen: the processes need {processes} consecutive ports; choose a lower one"
             );
         }
+
         let text = config.log.format == Format::Text
             || config.log.format == Format::Auto && std::io::stderr().is_terminal();
         let options = UpOptions {
@@ -192,6 +198,7 @@ fn up(mut regions: Vec<(UpOptions, Topology)>, telemetry: &Telemetry) -> anyhow:
     let machine = Machine::start(Threads { shards: 1, ..Threads::default() });
     let machine = machine.context("cannot start the runtime threads")?;
     let host = machine.host();
+
     let stopped = machine.block_on(async move {
         let mut stop = StopSignal::new(false)?;
         let needs_standbys = regions[0].1.has_witness && !regions[0].0.data.join("region-2").exists();
@@ -207,6 +214,7 @@ fn up(mut regions: Vec<(UpOptions, Topology)>, telemetry: &Telemetry) -> anyhow:
             cluster = Box::pin(starting) => cluster?,
             () = stop.requested() => return Ok(true), // child processes already started exit with this one
         };
+
         if needs_standbys {
             let regions = cluster.regions().to_vec();
             let set = host.blocking(move || set_standbys(&regions)).await.transpose();
@@ -214,6 +222,7 @@ fn up(mut regions: Vec<(UpOptions, Topology)>, telemetry: &Telemetry) -> anyhow:
         }
         let link = sign_in::of_local_cluster(&cluster.ready);
         announce_regions(&cluster.ready, cluster.regions(), link.as_deref(), telemetry);
+
         tokio::select! {
             () = cluster.watch() => {}
             () = stop.requested() => {}
@@ -225,6 +234,7 @@ fn up(mut regions: Vec<(UpOptions, Topology)>, telemetry: &Telemetry) -> anyhow:
         };
         anyhow::Ok(clean)
     });
+
     machine.stop(THREAD_STOP_TIMEOUT);
     let clean = stopped?;
     tracing::info!(clean, "stopped");

@@ -99,9 +99,11 @@ impl Client {
             request = request.header(name, *value);
         }
         let request = request.body(StreamBody::new(body)).map_err(io::Error::other)?;
+
         let stream = Box::pin(self.connect()).await.map_err(io::Error::other)?.stream;
         let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream));
         let (mut sender, connection) = handshake.await.map_err(io::Error::other)?;
+
         let exchange = async {
             let (head, body) = sender.send_request(request).await.map_err(io::Error::other)?.into_parts();
             let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;

@@ -84,18 +84,20 @@ async fn check_until_obstacle(
         && arrival.last_forwarded == Some(CLAIMED)
         && own_port == prober.client.url.port_or_known_default();
     let is_private = is_direct && tls::is_local(&prober.client.url);
-    findings.push(match is_private {
-        _ if !arrival.has_credentials => Finding::problem(
+    findings.push(if !arrival.has_credentials {
+        Finding::problem(
             REACHED,
             "the proxy removes the header Authorization or Cookie, so bots or people cannot sign in",
             "Make the proxy pass both on unchanged",
-        ),
-        true => Finding::warning(
+        )
+    } else if is_private {
+        Finding::warning(
             REACHED,
             "the public URL is the node's own, on this machine, so no proxy was checked",
             "If people connect from other machines, set actors.public_url to the address that they use",
-        ),
-        false => Finding::ok(REACHED, "it leads to this installation"),
+        )
+    } else {
+        Finding::ok(REACHED, "it leads to this installation")
     });
     let checks = [
         prober.check_upgrade().boxed(),
@@ -127,6 +129,7 @@ impl Prober {
         if let Ok(arrival) = serde_json::from_slice(&response.body) {
             return Ok((arrival, response));
         }
+
         let status = response.status;
         Err(match status.as_u16() {
             200 if response.headers.contains_key("x-slack-req-id") => Finding::problem(
@@ -167,6 +170,7 @@ impl Prober {
             (header::SEC_WEBSOCKET_KEY, "AAAAAAAAAAAAAAAAAAAAAA=="),
             (header::SEC_WEBSOCKET_PROTOCOL, proto::frame::SUBPROTOCOLS[0].0),
         ];
+
         // An RTM socket reports its invalid ticket only after the upgrade.
         for path in ["/connect", "/rtm/doctor"] {
             let outcome = match self.client.get(path, &headers).await {
@@ -306,10 +310,12 @@ fn judge_address(arrival: &Arrival, is_direct: bool) -> Finding {
     let peer = arrival.peer;
     let set_header =
         "Make the proxy set X-Forwarded-For. In nginx: proxy_set_header X-Forwarded-For $remote_addr;";
-    let effect = match peer.is_loopback() {
-        true => "no client is limited",
-        false => "one client's wrong passwords lock everyone out",
+    let effect = if peer.is_loopback() {
+        "no client is limited"
+    } else {
+        "one client's wrong passwords lock everyone out"
     };
+
     match (arrival.last_forwarded, arrival.is_trusted) {
         _ if is_direct => Finding::ok(ADDRESS, "clients connect to the node itself"),
         (Some(CLAIMED), true) => Finding::problem(

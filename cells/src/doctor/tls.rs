@@ -25,14 +25,14 @@ pub(super) fn is_local(url: &Url) -> bool {
 /// Judges a connection that has succeeded. `valid_s` is the validity of its certificate.
 pub(super) fn of_connection(url: &Url, valid_s: Option<Range<u64>>, now_s: u64) -> Finding {
     if url.scheme() != "https" {
-        return match is_local(url) {
-            true => Finding::skipped(CHECK, "the public URL is plain http, on this machine only"),
-            false => Finding::problem(
-                CHECK,
-                "the public URL is plain http, so passwords and messages cross the network unencrypted",
-                "Give the proxy a certificate, or set gateway.tls_cert. Then start actors.public_url with https://",
-            ),
-        };
+        if is_local(url) {
+            return Finding::skipped(CHECK, "the public URL is plain http, on this machine only");
+        }
+        return Finding::problem(
+            CHECK,
+            "the public URL is plain http, so passwords and messages cross the network unencrypted",
+            "Give the proxy a certificate, or set gateway.tls_cert. Then start actors.public_url with https://",
+        );
     }
     let Some(valid_s) = valid_s else { return Finding::ok(CHECK, "the certificate is trusted") };
     let remaining_s = valid_s.end.saturating_sub(now_s);

@@ -22,9 +22,10 @@ pub(super) fn read_manifest(path: &str) -> Result<Value, String> {
         },
         Err(error) => error.to_string(),
     };
-    Err(match is_json {
-        true => format!("the manifest is not valid JSON: {json_error}{hint}"),
-        false => format!("the manifest is neither valid YAML nor valid JSON: {why}{hint}"),
+    Err(if is_json {
+        format!("the manifest is not valid JSON: {json_error}{hint}")
+    } else {
+        format!("the manifest is neither valid YAML nor valid JSON: {why}{hint}")
     })
 }
 

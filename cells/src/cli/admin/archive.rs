@@ -82,11 +82,10 @@ impl Export {
         options.all = self.all;
         options.files = self.files;
         options.user = self.user;
-        let exported = match is_stdout {
-            true => {
-                archive::export_to_stream(&mut std::io::stdout().lock(), desk, options, &mut print_progress)
-            }
-            false => archive::export_with(&self.file, desk, options, &mut print_progress),
+        let exported = if is_stdout {
+            archive::export_to_stream(&mut std::io::stdout().lock(), desk, options, &mut print_progress)
+        } else {
+            archive::export_with(&self.file, desk, options, &mut print_progress)
         };
         Ok(report(exported, json, is_stdout))
     }

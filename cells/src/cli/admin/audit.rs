@@ -53,6 +53,7 @@ impl Audit {
             request.verb = Entries::VERB.to_owned();
             request.args["workspace"] = workspace.into();
         }
+
         let failed = |error: anyhow::Error| {
             eprintln!("waggle: cannot print the audit log: {error}");
             ExitCode::FAILURE
@@ -62,7 +63,11 @@ impl Audit {
             let Page { entries, next } = parse(&page).map_err(failed)?;
             let printed = if is_json { escape(&page.to_string()) } else { text(&entries) };
             let has_reader = output::print(format!("{printed}\n").as_bytes()).map_err(failed)?;
-            let Some(next) = next.filter(|_| has_reader) else { return Ok(ExitCode::SUCCESS) };
+
+            if !has_reader {
+                return Ok(ExitCode::SUCCESS);
+            }
+            let Some(next) = next else { return Ok(ExitCode::SUCCESS) };
             if !self.all {
                 if !is_json {
                     eprintln!("waggle: for older entries, add: --before {}", cell(&next));

@@ -73,6 +73,7 @@ impl Backup {
             eprintln!("waggle: a backup cannot be taken remotely; run it on the machine that has the store");
             return Err(ExitCode::from(exit::USAGE));
         }
+
         let data = if operator.is_dir() { operator } else { operator.with_file_name("") };
         let mut is_absent = false;
         let connect = || {
@@ -87,10 +88,8 @@ impl Backup {
                 )
             })
         };
-        let saved = match is_stdout {
-            true => stream(connect, &data),
-            false => self.save(connect, &data),
-        };
+
+        let saved = if is_stdout { stream(connect, &data) } else { self.save(connect, &data) };
         let code = report(saved, "saved", json, is_stdout);
         Ok(if is_absent { ExitCode::from(exit::NO_NODE) } else { code })
     }
@@ -147,9 +146,10 @@ impl Restore {
                  Name another directory with --data"
             );
         }
-        Ok(match self.dry_run {
-            true => report(self.verify(), "verified", json, false),
-            false => report(self.restore().context("the backup was not restored"), "restored", json, false),
+        Ok(if self.dry_run {
+            report(self.verify(), "verified", json, false)
+        } else {
+            report(self.restore().context("the backup was not restored"), "restored", json, false)
         })
     }
 
@@ -163,8 +163,8 @@ impl Restore {
         let environment = std::env::vars().collect();
         let config =
             cells_config::Settings::load(Sources { file: self.config, environment, flags, sets: self.set })?;
-        let configured =
-            config.database().filter(|_| uses_configured_database).map(|database| database.url().to_owned());
+        let configured = if uses_configured_database { config.database() } else { None };
+        let configured = configured.map(|database| database.url().to_owned());
         let database = self.store.or(configured).as_deref().map(parse_database).transpose()?;
 
         let mut verified = backup::verify(&self.file, &progress("verifying"))?;
@@ -237,9 +237,10 @@ fn report(result: Result<Summary>, done: &str, json: bool, is_on_stdout: bool) -
         Err(error) => return output::fail(&error),
     };
     summary.warnings.iter().for_each(|warning| eprintln!("waggle: warning: {}", escape_lines(warning)));
-    let text = match json {
-        true => serde_json::json!(summary).to_string(),
-        false => format!("{done} {} rows and {} stored files", summary.rows, summary.files),
+    let text = if json {
+        serde_json::json!(summary).to_string()
+    } else {
+        format!("{done} {} rows and {} stored files", summary.rows, summary.files)
     };
     output::print_summary(&text, is_on_stdout);
     ExitCode::SUCCESS

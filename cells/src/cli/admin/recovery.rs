@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 /// response of an older node.
 pub(super) fn format(verb: &str, result: &Value) -> Option<String> {
     let page: RecoveryPage = (verb == "workspace.recovery").then(|| parse(result))?.ok()?;
+
     let mut lines = BTreeMap::<[String; 4], usize>::new();
     let mut others = 0;
     for row in page.entries {
@@ -24,15 +25,14 @@ pub(super) fn format(verb: &str, result: &Value) -> Option<String> {
         let by = if row.sender_name.is_empty() { "-".to_owned() } else { row.sender_name };
         *lines.entry([&row.log_name, &what, &by, &row.advice].map(table::cell)).or_default() += 1;
     }
+
     let row = |([place, what, by, advice], count): ([String; 4], usize)| {
         vec![place, what, by, count.to_string(), advice]
     };
-    let mut text = match lines.is_empty() {
-        true => "Nothing needs action.".to_owned(),
-        false => table::table(
-            &["WHERE", "WHAT", "BY", "COUNT", "WHAT TO DO"],
-            lines.into_iter().map(row).collect(),
-        ),
+    let mut text = if lines.is_empty() {
+        "Nothing needs action.".to_owned()
+    } else {
+        table::table(&["WHERE", "WHAT", "BY", "COUNT", "WHAT TO DO"], lines.into_iter().map(row).collect())
     };
     if others > 0 {
         text += &format!("\n\nEntries that need no action: {others}. --json lists them.");

@@ -29,6 +29,7 @@ pub(super) fn wait(node: Option<PathBuf>, order: &Request, mut result: Value) ->
     else {
         return Ok(result);
     };
+
     let read = |result: &Value| parse::<HomeRow>(result).map_err(|_| cannot_follow());
     let mut row = read(&result)?;
     let mut shown = String::new();
@@ -42,10 +43,12 @@ pub(super) fn wait(node: Option<PathBuf>, order: &Request, mut result: Value) ->
             eprintln!("{line}");
             shown = line;
         }
+
         std::thread::sleep(POLL_INTERVAL);
         result = request_or_exit_code(node.clone(), &request).map_err(|_| cannot_follow())?;
         row = read(&result)?;
     }
+
     if to != row.home {
         eprintln!("waggle: another order has ended the move; the home is {}", cell(&row.home));
         return Err(ExitCode::FAILURE);
@@ -98,9 +101,10 @@ fn status(status: &RegionStatus) -> String {
 
 fn witness_line(peer: &Peer) -> Option<String> {
     let witness = peer.witness.as_ref()?;
-    let state = match witness.reachable {
-        true => format!("protects {} of {} workspaces", witness.protected, peer.standby_for),
-        false => "is unreachable".to_owned(),
+    let state = if witness.reachable {
+        format!("protects {} of {} workspaces", witness.protected, peer.standby_for)
+    } else {
+        "is unreachable".to_owned()
     };
     Some(format!("\nThe witness for {} ({}) {state}.", cell(&peer.region), cell(&witness.name)))
 }

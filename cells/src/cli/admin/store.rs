@@ -74,6 +74,7 @@ impl DatabaseArgs {
             "no database is configured; pass --store URL or --config FILE. The embedded store migrates itself when it \
              opens",
         )?;
+
         let machine = Machine::start(Threads { shards: 1, ..Threads::default() });
         let machine = machine.context("cannot start the runtime threads")?;
         let host = machine.host();
@@ -120,15 +121,22 @@ async fn migrate(database: &Database, dry_run: bool, json: bool) -> Result<()> {
     {
         eprintln!("waggle: warning: the migration is done, but is not in the audit log: {error}");
     }
-    let describe = |Step { version, summary, statements, .. }: &Step| match dry_run {
-        true => format!("-- version {version}: {summary}\n{};", statements.join(";\n")),
-        false => format!("migrated to version {version}: {summary}"),
+
+    let describe = |Step { version, summary, statements, .. }: &Step| {
+        if dry_run {
+            format!("-- version {version}: {summary}\n{};", statements.join(";\n"))
+        } else {
+            format!("migrated to version {version}: {summary}")
+        }
     };
-    print(&match json {
-        true => json!({ "version": VERSION, "dry_run": dry_run, "steps": steps }).to_string(),
-        false if steps.is_empty() => format!("the schema is up to date (version {VERSION})"),
-        false => steps.iter().map(describe).collect::<Vec<_>>().join("\n"),
-    })
+    let text = if json {
+        json!({ "version": VERSION, "dry_run": dry_run, "steps": steps }).to_string()
+    } else if steps.is_empty() {
+        format!("the schema is up to date (version {VERSION})")
+    } else {
+        steps.iter().map(describe).collect::<Vec<_>>().join("\n")
+    };
+    print(&text)
 }
 
 async fn record_migration(database: &Database) -> Result<()> {

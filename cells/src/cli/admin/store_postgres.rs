@@ -50,6 +50,7 @@ pub(super) async fn check(host: &Host, config: &Config, all_rows: bool, json: bo
     database.check_complete(all_rows).await?;
     let report = database.report().await?;
     let schema_version = database.schema_version().await?;
+
     let mut warnings = [report.issues.clone(), report.warnings()].concat();
     if report.standbys == 0 && report.synchronous_standby_names.is_empty() {
         warnings.push(NO_STANDBY.to_owned());
@@ -58,6 +59,7 @@ pub(super) async fn check(host: &Host, config: &Config, all_rows: bool, json: bo
         warnings.push(OLD_VERSION.to_owned());
     }
     let ok = report.issues.is_empty();
+
     if json {
         let checked = Checked {
             ok,
@@ -80,6 +82,7 @@ pub(super) async fn check(host: &Host, config: &Config, all_rows: bool, json: bo
         ))?;
         warnings.iter().for_each(|warning| eprintln!("waggle: warning: {}", terminal::escape(warning)));
     }
+
     ensure!(ok, "the database's set-up can lose acknowledged messages; see the warnings");
     Ok(())
 }

@@ -43,6 +43,7 @@ impl MoveCommand {
             Self::Spread(given) => (Request::of(&given.command), given.timeout, None),
             Self::Release(given) => (Request::of(&given.command), given.timeout, None),
         };
+
         let mut answer = match request_or_exit_code(node.clone(), &request) {
             Ok(answer) => answer,
             // The command line is valid, so the node has refused the order because of the cluster's state.
@@ -53,6 +54,7 @@ impl MoveCommand {
         if !is_json && order.slots != 0 {
             output::print(format!("{}\n", moves(&order)).as_bytes())?;
         }
+
         let mut summary =
             format!("dry run: {} would move{}; nothing was changed", work(&order), destination(&order));
         if !order.dry_run {
@@ -74,6 +76,7 @@ impl MoveCommand {
                 }
             }
         }
+
         output::print(format!("{}\n", if is_json { answer.to_string() } else { summary }).as_bytes())?;
         Ok(ExitCode::SUCCESS)
     }
@@ -91,6 +94,7 @@ impl MoveCommand {
             Self::Spread(Awaited { command, .. }) => format!("{} is spread", command.workspace),
             Self::Release(_) => "the overrides are released".to_owned(),
         };
+
         let mut text = match (self, order.is_region) {
             (Self::Undrain(_), true) => {
                 format!("{state}: clients return when they reconnect at its address")
@@ -99,6 +103,7 @@ impl MoveCommand {
                 format!("{state}: {} moved{} in {:.1} s", work(order), destination(order), took.as_secs_f64())
             }
         };
+
         let silent: Vec<String> = left.unreachable.iter().chain(&left.behind).map(cell).collect();
         if !silent.is_empty() {
             text += &format!(

@@ -5,9 +5,8 @@ use actors::node::results::HotSpots;
 
 /// Returns the tables of the busiest channels, workspaces and store calls, each after an empty line.
 pub(super) fn tables(hot: &HotSpots) -> String {
-    let section = |head: &[&str], rows: Vec<_>| match rows.is_empty() {
-        true => String::new(),
-        false => format!("\n\n{}", table(head, rows)),
+    let section = |head: &[&str], rows: Vec<_>| {
+        if rows.is_empty() { String::new() } else { format!("\n\n{}", table(head, rows)) }
     };
     let channels = hot.channels.iter().map(|one| row![one.name, one.id, one.workspace, one.node, one.per_s]);
     let workspaces = hot.workspaces.iter().map(|one| row![one.name, one.id, one.per_s]);

@@ -181,6 +181,7 @@ fn text(plan: &Plan) -> String {
         "-".to_owned(),
         disk(plan.disk_gib),
     ];
+
     let mut tiers = vec![
         ("gateways", plan.gateways),
         ("channel nodes", plan.channel_nodes),
@@ -191,6 +192,7 @@ fn text(plan: &Plan) -> String {
     let reason = |(role, tier): (&str, Tier)| {
         vec![role.to_owned(), tier.decided_by.to_string(), tier.nodes_by_cpu.to_string()]
     };
+
     format!(
         "A calculation for {} cells, with room to lose one. It is not a measurement.\n\n{}\n\n{}\n\n{}\n\n{}",
         plan.request.cells,

@@ -82,6 +82,7 @@ impl Wait<'_> {
         let mut failures = 0;
         let mut slots_left = total;
         let mut slots_moved_at = None;
+
         loop {
             let response = request_or_exit_code(self.node.clone(), &request).ok();
             let Some((Ok(Progress { left, .. }), last)) = response.map(|last| (parse(&last), last)) else {
@@ -93,6 +94,7 @@ impl Wait<'_> {
                 continue;
             };
             failures = 0;
+
             let took = begun.elapsed();
             match Stage::of(self.order, &left) {
                 Stage::Stale => {}
@@ -110,6 +112,7 @@ impl Wait<'_> {
                     display.show(took, 0, format!(", {connections} connections to go"));
                 }
             }
+
             if took >= self.timeout {
                 return Outcome::Unfinished(format!(
                     "{slots_left} slots have not moved after {:?}",

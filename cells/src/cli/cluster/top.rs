@@ -43,6 +43,7 @@ impl Top {
             Ok(answer) => parse::<Nodes>(&answer)?.nodes,
             Err(code) => return Ok(code),
         };
+
         for number in 1.. {
             wait(Duration::from_secs(self.every));
             let answer = match poll() {
@@ -52,12 +53,15 @@ impl Top {
             let Answer { envelope, body: Nodes { nodes, .. }, .. } = parse(&answer)?;
             let rates = rates(&before, &nodes);
             let hot = envelope.hot_spots.unwrap_or_default();
+
             let clear = if stdout().is_terminal() { CLEAR } else { "" };
-            let screen = match is_json {
-                true => format!("{}\n", with_rates(answer, &rates)),
-                false => format!("{clear}{}{}\n", text(&nodes, &rates), hot_spots::tables(&hot)),
+            let screen = if is_json {
+                format!("{}\n", with_rates(answer, &rates))
+            } else {
+                format!("{clear}{}{}\n", text(&nodes, &rates), hot_spots::tables(&hot))
             };
             let has_reader = output::print(screen.as_bytes())?;
+
             before = nodes;
             if number == self.times || !has_reader {
                 break;
