@@ -52,6 +52,7 @@ impl Tables<'_> {
             }
             return Err(damaged("head", log.bytes(), "it is missing, although the log has rows"));
         }
+
         if fits == BucketAction::Opens {
             let first = &append.events[0];
             let row = BucketRow { first_seq: first.seq, first_us: first.us, ..BucketRow::default() };
@@ -62,6 +63,7 @@ impl Tables<'_> {
             let newest = newest_minute(&self.active, append.slot)?;
             self.mark_active(append.slot, minute.max(newest.unwrap_or_default()), &append.log)?;
         }
+
         append.events.iter().try_for_each(|event| self.put_event(&log, event.clone(), append.batch))?;
         append.views.iter().try_for_each(|view| self.view(&append.log, &log, view))?;
         self.erase(&log, erasure::of_views(&append.views))?;

@@ -155,6 +155,7 @@ pub(crate) fn page(snapshot: &ReadTransaction, after: Option<&RawRow>) -> Result
             Some(after) if name == after.table => Bound::Excluded(after.key.as_slice()),
             _ => Bound::Unbounded,
         };
+
         let opened = snapshot.open_table(table(&name))?;
         for row in ReadableTable::range::<&[u8]>(&opened, (from, Bound::Unbounded))? {
             let (key, value) = row?;
@@ -209,6 +210,7 @@ impl Snapshot {
                 }
                 Ok::<_, EngineError>(())
             };
+
             scan(defs::item, &mut |key, value| {
                 let What::KeptFile(kept) = open::<v1::ItemRow>("item", key, value).ok()?.what? else {
                     return None;
@@ -216,6 +218,7 @@ impl Snapshot {
                 visit(FileReference::File(&KeyReader::of(key).workspace()?, &kept.file?));
                 Some(())
             })?;
+
             scan(defs::user, &mut |key, value| {
                 let mut parts = KeyReader::of(key);
                 visit(FileReference::User(

@@ -227,6 +227,7 @@ impl Engine {
         let space = Space::new(disk.reserve.clone());
         space.check();
         space.record_commit(!writable);
+
         let state = State {
             disk,
             database: Some(database),
@@ -331,8 +332,8 @@ impl Engine {
         let mut state = self.write_state();
         if !state.closed {
             state.closed = true;
-            let usable = state.database.as_ref().filter(|_| state.writable && !state.damaged);
-            if let Some((wal, database)) = self.wal.as_ref().zip(usable) {
+            let is_usable = state.writable && !state.damaged;
+            if is_usable && let Some((wal, database)) = self.wal.as_ref().zip(state.database.as_ref()) {
                 // After a failure, the next open recovers from the log.
                 let detached = catch_panic(|| {
                     state.apply(database, &Needs::All)?;
@@ -373,6 +374,7 @@ impl Engine {
             );
             return Err(StoreError::Damaged(text));
         }
+
         let now = self.host.monotonic();
         if state.failed.as_ref().is_none_or(|(at, _)| now >= *at + REOPEN_INTERVAL) {
             // The file may have been replaced, and a write to it is durable only if its name is.
@@ -394,6 +396,7 @@ impl Engine {
                 Err(error) => state.failed = Some((now, Self::reason(&state.disk, &error))),
             }
         }
+
         if !write
             && !state.unsettled
             && let Ok(database) =

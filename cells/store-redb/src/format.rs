@@ -125,6 +125,7 @@ fn check_and_migrate(database: &Database) -> Result<u32> {
         Some(Err(_)) => return Err(EngineError::Damaged("the format row is not a number".into())),
         None => 0,
     };
+
     let mut transaction = database.begin_write()?;
     transaction.set_quick_repair(true);
     if earlier == 1 {

@@ -102,6 +102,7 @@ fn collect<T>(
         if from.bytes() >= end.as_slice() {
             continue;
         }
+
         let mut rest = ReadableTable::range::<&[u8]>(&rows, from.bytes()..)?;
         // The row after a range shows how many of the following ranges are empty.
         lowest = loop {

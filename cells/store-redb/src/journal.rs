@@ -152,9 +152,12 @@ fn write(database: &Database, change: &JournalChange) -> Result<bool, EngineErro
 
 impl Journal for RedbJournal {
     fn load(&self) -> StoreFuture<Vec<(u64, JournalRow)>> {
-        self.run(|state| match state.disk.is_none() && state.path.try_exists().is_ok_and(|exists| !exists) {
-            true => Ok(Vec::new()),
-            false => state.with_database(read_all),
+        self.run(|state| {
+            if state.disk.is_none() && state.path.try_exists().is_ok_and(|exists| !exists) {
+                Ok(Vec::new())
+            } else {
+                state.with_database(read_all)
+            }
         })
     }
 

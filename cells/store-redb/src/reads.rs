@@ -31,6 +31,7 @@ pub fn log(snapshot: &ReadTransaction, log: &LogId, after: u64, limit: usize) ->
     if tail == 0 && first.is_some() && bodies.get(BodyKey::Unfinished.key(&at).bytes())?.is_some() {
         return Ok(LogPage { first: 1, ..LogPage::default() });
     }
+
     let first = first.unwrap_or(tail + 1);
     let missing = |seq: u64| damaged("log", at.clone().u64(seq).bytes(), format!("seq {seq} is missing"));
     let requested = after.saturating_add(1);
@@ -38,6 +39,7 @@ pub fn log(snapshot: &ReadTransaction, log: &LogId, after: u64, limit: usize) ->
     if requested < first && !retention_starts_at(snapshot, &at, first)? {
         return Err(missing(first - 1));
     }
+
     let mut expected = requested.max(first);
     let mut events = Vec::new();
     let mut bytes = 0;
@@ -59,6 +61,7 @@ pub fn log(snapshot: &ReadTransaction, log: &LogId, after: u64, limit: usize) ->
         events.push(event);
         expected += 1;
     }
+
     let whole = events.len() == rows_max(limit) || bytes > LOG_PAGE_BYTES;
     if !whole && expected <= tail {
         return Err(missing(expected));
@@ -207,6 +210,7 @@ pub fn last_active(
         let slot =
             KeyReader::of(key.value()).u16().and_then(Slot::new).ok_or_else(|| unparsed(key.value()))?;
         let Some(&wanted) = slots.range(slot..).next() else { break };
+
         let at = Key::slot(wanted);
         let end = at.end();
         let mut minutes = BTreeSet::new();
@@ -226,6 +230,7 @@ pub fn last_active(
         }
         from = Key::default().raw(&end);
     }
+
     let heads = read_table(snapshot, defs::head)?;
     let headed = |log: LogId| Ok(newest_head(&heads, &Key::log(&log))?.map(|(_, head)| (log, head)));
     let page = limit.min(ACTIVE_ROWS_MAX);

@@ -133,11 +133,10 @@ impl Reserve {
         }
         let is_short = *held < whole || free < FREE_BYTES_MIN / 2;
         self.is_short.store(is_short, Relaxed);
-        match is_short {
-            false => Room::All,
-            true if usable > whole / RESTART_DIVISOR => Room::Essential,
-            true => Room::Nothing,
+        if !is_short {
+            return Room::All;
         }
+        if usable > whole / RESTART_DIVISOR { Room::Essential } else { Room::Nothing }
     }
 
     /// Returns the free and the total bytes of the file system, if it reports them.

@@ -252,12 +252,10 @@ impl FileCopy {
     }
 
     fn need_space(&self, bytes: u64) -> Result<(), StoreError> {
-        match self.engine.space.has_free(bytes + STEP_FREE_BYTES) {
-            true => Ok(()),
-            false => {
-                Err(StoreError::Unavailable("its disk has no room for a second copy of its file".into()))
-            }
+        if !self.engine.space.has_free(bytes + STEP_FREE_BYTES) {
+            return Err(StoreError::Unavailable("its disk has no room for a second copy of its file".into()));
         }
+        Ok(())
     }
 
     fn store(&self) -> &OfflineStore {

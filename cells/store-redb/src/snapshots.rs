@@ -87,6 +87,7 @@ pub fn login_snapshots(
     let users = users?;
     let heads = heads?;
     let members = members?;
+
     let mut tail = |log: LogId| -> Result<u64> {
         if let Some(tail) = tails.get(&log) {
             return Ok(*tail);
@@ -95,6 +96,7 @@ pub fn login_snapshots(
         tails.insert(log, tail);
         Ok(tail)
     };
+
     let read = |hash: &String| -> Result<_> {
         let Some(token) = get::<TokenRow>(&tokens, "token", &Key::default().text(hash))? else {
             return Ok(None);
@@ -103,6 +105,7 @@ pub fn login_snapshots(
         else {
             return Ok(Some(LoginSnapshot { token, ..LoginSnapshot::default() }));
         };
+
         let at = Key::workspace(&workspace).id(user.as_str());
         let joined: ListPage<ConversationId, JoinedRow> =
             list_rows(snapshot.into(), defs::joined, &at, None, READ_ROWS_MAX)?;
@@ -115,6 +118,7 @@ pub fn login_snapshots(
                 stays.rows.push((channel, MembershipSnapshot { since, tail: tail(log)? }));
             }
         }
+
         let row = get(&users, "user", &at)?;
         let own = tail(LogId::of_user(&workspace, &user))?;
         Ok(Some(LoginSnapshot { token, user: row, own, stays }))

@@ -76,9 +76,10 @@ impl Space {
             return;
         }
         metrics::gauge!("waggle_store_full").set(f64::from(u8::from(is_full)));
-        match is_full {
-            true => tracing::error!("the store's disk is full; refusing posts until space is freed"),
-            false => tracing::info!("the store's disk has space again; accepting posts"),
+        if is_full {
+            tracing::error!("the store's disk is full; refusing posts until space is freed");
+        } else {
+            tracing::info!("the store's disk has space again; accepting posts");
         }
     }
 }

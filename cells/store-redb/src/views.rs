@@ -31,6 +31,7 @@ impl Tables<'_> {
             ViewWrite::Workspace(row) => indexes::add_workspace(&mut self.lookup, &log.workspace, row)?,
             _ => {}
         }
+
         for_each_row(write, |view, name, change| {
             let body = match (view, name) {
                 (View::Message, RowName::Time { us, .. }) => Some(BodyKey::Message(us).key(at)),
@@ -57,6 +58,7 @@ impl Tables<'_> {
             View::Workspace => &mut self.workspace,
             View::Token => &mut self.token,
         };
+
         match (change, body) {
             (RowChange::Put(row), _) => _ = rows.insert(key.bytes(), row.sealed(key.bytes()).as_slice())?,
             (RowChange::PutMessage(row), body) => {

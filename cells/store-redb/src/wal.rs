@@ -215,17 +215,20 @@ impl Wal {
         if bytes.is_empty() {
             return Err(missing());
         }
+
         let mut records = records_of(&bytes, first)?;
         let later = records_of(&bytes, first.next())?;
         if !later.is_empty() && records.last().is_none_or(|(_, payload)| !payload.is_empty()) {
             return Err(damaged("lacks the end of its older half"));
         }
         records.extend(later);
+
         let mut transaction = database.begin_write()?;
         let mut tables = Tables::open(&transaction)?;
         payload::replay(&mut tables, records.iter().map(|(_, payload)| *payload))?;
         drop(tables);
-        if let Some(&(offset, payload)) = records.last().filter(|_| make_durable) {
+
+        if make_durable && let Some(&(offset, payload)) = records.last() {
             self.disk
                 .write(offset as u64, &bytes[offset..bytes.len().min(offset + record_len(payload.len()))])?;
             self.disk.sync_data()?;
@@ -304,7 +307,10 @@ fn record_at(bytes: &[u8], offset: usize, generation: u64) -> Option<&[u8]> {
     let (header, rest) = bytes.get(offset..)?.split_at_checked(HEADER_BYTES)?;
     let words = header.as_chunks().0;
     let [own_generation, checksum, len] = [0, 1, 2].map(|word| u64::from_le_bytes(words[word]));
-    let payload = rest.get(..usize::try_from(len).ok()?).filter(|_| own_generation == generation)?;
+    if own_generation != generation {
+        return None;
+    }
+    let payload = rest.get(..usize::try_from(len).ok()?)?;
     (xxh3_64_with_seed(payload, generation ^ offset as u64) == checksum).then_some(payload)
 }
 

@@ -316,6 +316,7 @@ impl GroupCommitter {
             }
             let mut batch = self.gather(first, &mut jobs);
             let closing = batch.pop_if(|job| matches!(job.work, WriteOp::Close));
+
             // Survive a panic. Nothing restarts the writer, so the node would keep running and never write again.
             if AssertUnwindSafe(self.commit_batch(batch)).catch_unwind().await.is_err() {
                 metrics::counter!("waggle_task_panics_total", "task" => "store.writer").increment(1);
@@ -323,6 +324,7 @@ impl GroupCommitter {
                     "the store's writer panicked; the outcome of one commit is unknown, and later commits continue"
                 );
             }
+
             // The jobs before a close were committed above. Those after it are refused, and so certainly not applied.
             if let Some(closing) = closing {
                 let engine = self.engine.clone();
@@ -482,6 +484,7 @@ fn transact(
     if works.iter().any(WriteOp::resets) {
         engine.restart_wal_with_next_commit();
     }
+
     let mut wrote = false;
     let apply = |tables: &mut Tables| {
         let mut done = Vec::with_capacity(works.len());
@@ -495,6 +498,7 @@ fn transact(
     let needs = || Needs::Logs(works.iter().flat_map(|work| work.needed_logs(engine)).collect());
     let in_file = || engine.transact(&needs(), apply, |snapshot, done| was_applied(works, done, snapshot));
     let done = log_appends(engine, works).unwrap_or_else(in_file)?;
+
     let applied =
         done.iter().filter(|done| matches!(done, WriteOutcome::Appended(Appended::Applied))).count() as u64;
     wrote |= applied > 0;

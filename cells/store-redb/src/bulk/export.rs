@@ -59,11 +59,13 @@ pub fn page(
         let row = get(&read_table(snapshot, defs::conversation)?, "conversation", &key)?;
         last.extend(row.map(|row| Row::View(ViewWrite::Conversation { channel, row })));
     }
+
     let Some(cursor) = cursor.or_else(|| ExportCursor::start(&buckets)) else {
         return Ok(Some(Response::Rows(last, None)));
     };
     let Some(pinned) = cursor.pin(buckets.clone()) else { return Ok(None) };
     last.push(Row::Buckets(pinned));
+
     let mut export = Export { snapshot, chunker: Chunker::default(), to: None, full: None, cursor, table: 0 };
     export.log(log, &buckets)?;
     if let ChannelId::User(_) = log.channel {
@@ -72,6 +74,7 @@ pub fn page(
             Ok(own_token(&tokens, log, parts)?.map(|(hash, row)| Row::Token(hash, row)))
         })?;
     }
+
     Ok(Some(match export.full {
         Some(rows) => Response::Rows(rows, Some(export.cursor.encode_to_vec())),
         None => Response::Rows(export.chunker.take().into_iter().chain(last).collect(), None),
@@ -87,8 +90,10 @@ fn buckets(snapshot: &ReadTransaction, at: &Key) -> Result<Vec<Bucket>> {
         let (key, value) = row?;
         let BucketRow { first_seq, first_us, dropped, .. } = open("directory", key.value(), value.value())?;
         let expected = at.clone().u32(buckets.len() as u32);
-        let head = get(&heads, "head", &expected)?.filter(|_| key.value() == expected.bytes());
-        let head = head.ok_or_else(|| damaged("directory", expected.bytes(), "it or its head is missing"))?;
+        let head = match get(&heads, "head", &expected)? {
+            Some(head) if key.value() == expected.bytes() => head,
+            _ => return Err(damaged("directory", expected.bytes(), "it or its head is missing")),
+        };
         buckets.push(Bucket { first_seq, first_us, dropped, head });
     }
     Ok(buckets)
@@ -125,6 +130,7 @@ impl Export<'_> {
         if self.full.is_some() || self.table < self.cursor.table {
             return Ok(());
         }
+
         let from =
             if self.table == self.cursor.table { at.clone().raw(&self.cursor.key).u8(0) } else { at.clone() };
         let rows = read_table(self.snapshot, table)?;
@@ -181,12 +187,14 @@ impl Export<'_> {
             let bucket = buckets.partition_point(|bucket| bucket.first_us <= us).saturating_sub(1) as u32;
             view(ViewWrite::Reaction { bucket, us, name: key.text()?, user: key.user()?, seq })
         })?;
+
         self.rows((defs::member, at), |key, row| view(ViewWrite::Member { user: key.user()?, row }))?;
         self.rows((defs::item, at), |key, row| {
             key.u16()?;
             view(ViewWrite::Item { id: key.id()?.to_owned(), row })
         })?;
         self.rows((defs::due, at), |_, row| view(ViewWrite::Due(row)))?;
+
         let workspace = &Key::workspace(&log.workspace);
         match &log.channel {
             ChannelId::Conversation(_) => {}

@@ -94,6 +94,7 @@ impl State {
         if !self.has_step() {
             return Ok(());
         }
+
         let mut progress = self.progress();
         let pending = self.pending();
         let mut bytes = 0;
@@ -107,13 +108,15 @@ impl State {
             progress.remaining.iter().flatten().take(logs_max).take_while(fits).cloned().collect();
         let count = logs.len();
         let is_last = progress.remaining.as_ref().is_some_and(|all| all.len() == logs.len());
-        let generation = progress.position.filter(|_| is_last).map(|position| position.generation);
+        let generation = if is_last { progress.position.map(|position| position.generation) } else { None };
         progress.unwritten = 0;
         drop((progress, pending));
+
         self.apply_and_commit(database, &Needs::Logs(logs), |transaction| {
             commit_durably(transaction);
             generation.map_or(Ok(()), |generation| wal::set_generation(transaction, Some(generation)))
         })?;
+
         let mut progress = self.progress();
         progress.remaining.iter_mut().for_each(|remaining| drop(remaining.drain(..count)));
         if generation.is_some() {
@@ -191,7 +194,9 @@ impl Engine {
         let checkpoint = |state: &State, database: &Database, outcome: &mut Option<()>| {
             state.progress().position = None;
             self.commit_transaction(state, database, &Needs::All, |_| Ok(((), true)), &mut None)?;
-            if let Some(wal) = self.wal.as_ref().filter(|_| self.wal_has_erased.load(Relaxed)) {
+            if let Some(wal) = self.wal.as_ref()
+                && self.wal_has_erased.load(Relaxed)
+            {
                 let position = state.progress().position;
                 let wiped = match position {
                     Some(at) => Some(wal.wipe(at)?),

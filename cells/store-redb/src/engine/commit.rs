@@ -99,6 +99,7 @@ impl Engine {
         let restarted = self.wal.as_ref().filter(|_| state.progress().position.is_none());
         state.pending().forget_minute(None);
         state.apply(database, if restarted.is_some() { &Needs::All } else { needs })?;
+
         let _applying = state.lock_applying();
         let mut transaction = database.begin_write()?;
         let (answer, has_written) = work(&mut Tables::open(&transaction)?)?;
@@ -106,6 +107,7 @@ impl Engine {
         if !has_written {
             return Ok(transaction.abort()?);
         }
+
         commit_durably(&mut transaction);
         let Some(wal) = restarted else { return Ok(transaction.commit()?) };
         let position = wal.is_enabled().then(|| wal.restart(self.host.entropy().next_u64())).transpose()?;
@@ -125,6 +127,7 @@ impl Engine {
     ) -> Option<Result<Vec<Appended>, TransactionFailure>> {
         let wal = self.wal.as_ref().filter(|wal| wal.is_enabled())?;
         let group = Group::encode(appends);
+
         let commit = |state: &State, database: &Database, outcome: &mut Option<Option<Vec<Appended>>>| {
             let position = state.progress().position;
             let Some(mut at) = position.filter(|at| at.could_fit(&group.payload)) else {
@@ -144,6 +147,7 @@ impl Engine {
             }
             Self::commit_group(state, database, &group, (wal, at), outcome)
         };
+
         let was_applied = |snapshot: &ReadTransaction, outcomes: &Option<Vec<Appended>>| {
             was_applied(snapshot, outcomes.as_deref().unwrap_or_default())
         };
@@ -214,6 +218,7 @@ impl Engine {
         let Err(engine_error) = catch_panic(|| commit(&state, database, &mut outcome)) else {
             return Ok(outcome.expect("a commit sets its outcome"));
         };
+
         let opened = state.opened;
         drop(state);
         self.discard(opened, &engine_error);
@@ -221,8 +226,12 @@ impl Engine {
             return Err(TransactionFailure::NotApplied(engine_error.refusal()));
         }
         let refusal = self.explain(engine_error);
-        let known = outcome.filter(|_| !cluster::planted!(FailedCommitNotSettled));
-        let Some(outcome) = known else { return Err(TransactionFailure::NotApplied(refusal)) };
+
+        let Some(outcome) = outcome else { return Err(TransactionFailure::NotApplied(refusal)) };
+        if cluster::planted!(FailedCommitNotSettled) {
+            return Err(TransactionFailure::NotApplied(refusal));
+        }
+        // The commit has set its outcome, so it may have become durable before it failed.
         match self.resolve_commit(|snapshot| was_applied(snapshot, &outcome)) {
             Some(true) => Ok(outcome),
             Some(false) => Err(TransactionFailure::NotApplied(refusal)),

@@ -15,15 +15,19 @@ impl Engine {
         let _writing = self.lock_writes();
         self.wal_has_erased.store(true, Relaxed);
         self.checkpoint()?;
+
         let mut state = self.write_state();
         let opened = state.opened;
-        let is_usable = state.writable && !state.damaged;
-        let Some(database) = state.database.as_mut().filter(|_| is_usable) else { return Ok(()) };
+        if !state.writable || state.damaged {
+            return Ok(());
+        }
+        let Some(database) = state.database.as_mut() else { return Ok(()) };
         let compacted = catch_panic(|| match database.compact() {
             Err(CompactionError::Storage(error)) => Err(EngineError::from(error)),
             other => Ok(other.is_ok()),
         });
         drop(state);
+
         match compacted {
             // A compaction does not save the state that a quick start after a crash needs.
             Ok(true) => self.checkpoint(),

@@ -74,6 +74,7 @@ impl Tables<'_> {
         for &(slot, minute) in &pending.active {
             self.mark_active(slot, minute, id)?;
         }
+
         let mut rest = Bytes::copy_from_slice(&pending.encoded);
         for &(last, size) in &pending.sizes {
             let encoded = &pending.encoded[pending.encoded.len() - rest.len()..][..size];
@@ -82,6 +83,7 @@ impl Tables<'_> {
             for event in events {
                 self.put_encoded_event(&log, EncodedLogRow { event, batch: batch.clone() })?;
             }
+
             for view in views {
                 if let Some(message) = EncodedView::decode(view.clone()).map_err(malformed)?.message {
                     self.put_encoded_message(&log, &message)?;
