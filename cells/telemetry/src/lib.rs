@@ -58,12 +58,14 @@ impl Telemetry {
         let filter = EnvFilter::try_new(log_filter::with_moved_modules(&log.filter))?;
         // Below this level the library logs every operator connection, and its messages, which contain tokens.
         let filter = filter.add_directive("ractor_cluster=error".parse()?);
+
         let terminal = std::io::stderr().is_terminal();
         let text = match log.format {
             Format::Auto => terminal,
             Format::Text => true,
             Format::Json => false,
         };
+
         let lines = LogWriter::start(std::io::stderr())?;
         let layer = fmt::layer().with_writer(lines.clone()).with_ansi(terminal);
         let filtered = registry().with(filter);
@@ -73,11 +75,13 @@ impl Telemetry {
             filtered.with(layer.json().flatten_event(true).with_span_list(false)).try_init()
         };
         started.map_err(|_| TelemetryError::Twice)?;
+
         panic::set_hook(Box::new(|info| {
             let place = info.location().map(ToString::to_string).unwrap_or_default();
             let what = info.payload_as_str().unwrap_or("non-string panic payload");
             tracing::error!(place, what, "panic");
         }));
+
         let recorder = SplitRecorder::new(&node.cell, &node.region);
         let handles = recorder.handles();
         metrics::set_global_recorder(recorder).map_err(|_| TelemetryError::Twice)?;
