@@ -159,6 +159,7 @@ impl<T: Transport> StreamLinks<T> {
             events_ready: Notify::new(),
             closing: CancellationToken::new(),
         });
+
         host.spawn_critical("links accept", accept(CloseOnDrop(shared.clone())));
         Self(shared)
     }
@@ -279,6 +280,7 @@ impl<T: Transport> Shared<T> {
                 lane.allow_closing();
             }
         }
+
         let connection = Connection { number, end, phase, lane, wake: wake.clone() };
         if let Some(replaced) = state.connections.insert(peer.clone(), connection) {
             replaced.wake.notify_one();
@@ -301,9 +303,10 @@ impl<T: Transport> Shared<T> {
                 .get(&node.id)
                 .filter(|link| link.phase != Phase::Connected || !link.lane.silent(now))
         };
-        let other = match node.id == self.node.id {
-            true => Some(Incarnation { started_us: self.started_us, boot: self.node.boot }),
-            false => heard().map(|connection| connection.end.incarnation),
+        let other = if node.id == self.node.id {
+            Some(Incarnation { started_us: self.started_us, boot: self.node.boot })
+        } else {
+            heard().map(|connection| connection.end.incarnation)
         };
         other.filter(|incarnation| incarnation.boot != node.boot)
     }

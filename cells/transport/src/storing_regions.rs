@@ -102,6 +102,7 @@ impl RegionLinks {
             let location = Location { region: region.clone(), is_remote: true };
             Arc::new(StreamLinks::start_in_region(host, me.clone(), Some(location), config, transport))
         };
+
         let streams = transport.dialler();
         let outbound = links(transport.dialler());
         let listed = |(region, address)| ListedNode { region, address, state: Mutex::default() };
@@ -115,6 +116,7 @@ impl RegionLinks {
             listed: peers.into_iter().map(listed).collect(),
             round_robin: AtomicUsize::new(0),
         });
+
         (0..this.listed.len())
             .for_each(|index| host.spawn_critical("region link", this.clone().maintain(index)));
         Ok(this)
@@ -176,6 +178,7 @@ impl RegionLinks {
         if id == self.name || self.listed.iter().any(has_name) {
             return Err(format!("the name {id} is used twice; node names must be unique in all regions"));
         }
+
         let ended = CancellationToken::new();
         node.state.lock().dialled = Some((id.clone(), ended.clone()));
         self.outbound.dial(&id, node.address.clone());
@@ -186,6 +189,7 @@ impl RegionLinks {
         while self.outbound.is_linked(&id) {
             self.host.tick(HEARTBEAT).await;
         }
+
         self.outbound.forget(&id);
         node.state.lock().dialled = None;
         ended.cancel();
@@ -218,6 +222,7 @@ impl RegionLinks {
                     _ => failed = Some(format!(" ({}: {})", node.address, state.failure.1)),
                 }
             }
+
             if let Some(first) = self.round_robin.fetch_add(1, Ordering::Relaxed).checked_rem(found.len()) {
                 found.rotate_left(first);
                 return Ok(found);
@@ -312,11 +317,10 @@ impl Service for InboundCalls {
         ) {
             (Some(region), Some(end)) => {
                 let service = std::str::from_utf8(&body[..end]).unwrap_or_default();
-                match self.rpc.roles(from).has(Role::Channels) || self.for_gateways.contains(&service) {
-                    true => (self.handler)(region, service, body.slice(end + 1..)),
-                    false => {
-                        ready(Err(format!("{from} lacks the role channels, which {service} needs"))).boxed()
-                    }
+                if self.rpc.roles(from).has(Role::Channels) || self.for_gateways.contains(&service) {
+                    (self.handler)(region, service, body.slice(end + 1..))
+                } else {
+                    ready(Err(format!("{from} lacks the role channels, which {service} needs"))).boxed()
                 }
             }
             (None, _) => {
@@ -324,6 +328,7 @@ impl Service for InboundCalls {
             }
             (_, None) => ready(Err("the call names no service".to_owned())).boxed(),
         };
+
         Box::pin(async move {
             Bytes::from(match answer.await {
                 Ok(answer) => [&[SUCCESS][..], &answer[..]].concat(),

@@ -77,6 +77,7 @@ pub(super) async fn exchange_hellos<T: Transport>(
     };
     let remote_hello = shared.host.timeout(shared.config_for(None).silence_max(), hellos).await;
     let remote_hello = remote_hello.unwrap_or(Err(HandshakeError::Silent))?;
+
     let peer = hello::peer(&remote_hello)?;
     let (proved, roles) = match met.proved {
         Some(PeerIdentity { node, roles }) => (Some(node), roles),
@@ -85,6 +86,7 @@ pub(super) async fn exchange_hellos<T: Transport>(
     if let Some(proved) = proved.filter(|proved| *proved != peer.id) {
         return Err(HandshakeError::Impostor { proved, said: peer.id });
     }
+
     if remote_hello.asks {
         shared.on_query_from(&peer.id);
         let answer = hello::with_holder(shared.hello(), shared.other_incarnation(&peer));
@@ -92,6 +94,7 @@ pub(super) async fn exchange_hellos<T: Transport>(
             shared.host.timeout(shared.config.silence_max(), send_hello(&mut stream, &answer)).await;
         return answered.unwrap_or(Err(HandshakeError::Silent)).map(|()| None);
     }
+
     check(&shared.node, &peer, expected)?;
     shared.transport.check_cell(&stream, &shared.node, &peer)?;
     let incarnation = Incarnation { started_us: remote_hello.started_us, boot: peer.boot };
@@ -99,6 +102,7 @@ pub(super) async fn exchange_hellos<T: Transport>(
         return Err(HandshakeError::Outlived { peer: peer.id, boot: incarnation.boot, later: later.boot });
     }
     shared.check_store(&peer.id, remote_hello.store)?;
+
     let location = hello::location(&remote_hello);
     let end = LinkEnd { roles, incarnation, cell: peer.cell, location, store: remote_hello.store };
     let mut history = LinkHistory::Unknown;
@@ -257,6 +261,7 @@ impl<T: Transport> ConnectionDriver<'_, T> {
                 is_closed = connection.lane.is_closed();
                 (connection.lane.silent(now), connection.lane.fill(now), connection.lane.wake_at())
             });
+
             match next {
                 None => return DownReason::Replaced,
                 Some(_) if is_closed => {

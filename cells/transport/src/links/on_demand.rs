@@ -65,6 +65,7 @@ impl<T: Transport> Shared<T> {
         if !state.is_on_demand {
             return Duration::ZERO;
         }
+
         let now = self.now();
         let Some(link) = state.connections.get_mut(peer) else {
             if let Some(known) = state.peers.get_mut(peer).filter(|known| known.awaited_until > now) {
@@ -73,6 +74,7 @@ impl<T: Transport> Shared<T> {
             }
             return Duration::ZERO;
         };
+
         match link.phase {
             Phase::Connected => link.lane.mark_used(now),
             Phase::Connecting { since } => return now.saturating_sub(since),

@@ -70,6 +70,7 @@ impl<T: Transport> StreamLinks<T> {
         if *peer == self.0.node.id || known || self.0.closing.is_cancelled() {
             return;
         }
+
         let cancel = self.0.closing.child_token();
         let wake = Arc::new(Notify::new());
         let awaited_until = self.0.now() + INTRODUCED_WITHIN;
@@ -85,12 +86,14 @@ impl<T: Transport> StreamLinks<T> {
         }
         state.apply_full_mesh_limit();
         drop(state);
+
         let connector = PeerConnector { shared: self.0.clone(), peer: peer.clone(), address, wake };
         self.0.host.spawn_critical("links peer", async move {
-            match is_dialler {
-                true => cancel.run_until_cancelled(connector.dial()).await,
-                false => cancel.run_until_cancelled(connector.probe()).await,
-            };
+            if is_dialler {
+                cancel.run_until_cancelled(connector.dial()).await;
+            } else {
+                cancel.run_until_cancelled(connector.probe()).await;
+            }
         });
     }
 
@@ -207,6 +210,7 @@ impl<T: Transport> PeerConnector<T> {
             }
             wake.notified().await;
         }
+
         // The peer dials only when it knows of the demand, so each probe is repeated until it has.
         let mut backoff = self.new_backoff();
         loop {

@@ -154,9 +154,10 @@ async fn connect(
 
 /// Only gateways may see clients' requests, or state a client's address.
 fn require_gateway(peer: PeerStream<ClientStream>) -> Result<ClientStream, HandshakeError> {
-    match peer.proved.is_some_and(|proved| proved.roles.has(Role::Gateway)) {
-        true => Ok(peer.stream),
-        false => Err(HandshakeError::Io(io::Error::other("the peer's certificate lacks the role gateway"))),
+    if peer.proved.is_some_and(|proved| proved.roles.has(Role::Gateway)) {
+        Ok(peer.stream)
+    } else {
+        Err(HandshakeError::Io(io::Error::other("the peer's certificate lacks the role gateway")))
     }
 }
 
@@ -180,6 +181,7 @@ impl Transport for TlsTransport {
                 }
             }
         };
+
         let mut acceptor = self.sides().acceptor;
         let operators = self.operators.clone();
         let clients = self.clients.clone().filter(|clients| clients.is_ready());
@@ -188,15 +190,18 @@ impl Transport for TlsTransport {
             config.alpn_protocols = vec![FORWARDING.to_vec()];
             acceptor = Arc::new(config).into();
         }
+
         Some(Box::pin(async move {
             tcp.set_nodelay(true)?;
             let stream = operators.divert(acceptor.accept(tcp).await?)?;
             let proved = Some(peer_identity(stream.get_ref().1)?);
-            let clients = clients.filter(|_| stream.get_ref().1.alpn_protocol() == Some(FORWARDING));
+            let is_forwarding = stream.get_ref().1.alpn_protocol() == Some(FORWARDING);
             let peer = PeerStream { stream: TlsStream::from(stream), proved };
-            let Some(clients) = clients else { return Ok(peer) };
-            clients.serve(require_gateway(peer)?);
-            Err(HandshakeError::Io(io::Error::other(operators::Diverted)))
+            if is_forwarding && let Some(clients) = clients {
+                clients.serve(require_gateway(peer)?);
+                return Err(HandshakeError::Io(io::Error::other(operators::Diverted)));
+            }
+            Ok(peer)
         }))
     }
 
