@@ -82,11 +82,13 @@ impl NodeProcess {
         // Use a separate process group, so Ctrl-C reaches only this process, which stops the nodes before the store.
         command.process_group(0).kill_on_drop(true);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+
         let mut process = command.spawn().map_err(failed)?;
         let stdin = process.stdin.take();
         if let Some(stderr) = process.stderr.take() {
             host.spawn("log of a node", forward_log(spec.name.clone(), stderr, telemetry.clone()));
         }
+
         let unready = |why: String| ChildError::Unready(spec.name.clone(), why);
         let mut stdout = BufReader::new(process.stdout.take().expect("stdout is piped"));
         let mut line = Vec::new();
@@ -96,6 +98,7 @@ impl NodeProcess {
             Ok(Err(error)) => return Err(unready(error.to_string())),
             Ok(Ok(_)) => {}
         }
+
         let ready: ReadyLine = match serde_json::from_slice(&line) {
             Ok(ready) => ready,
             Err(_) if line.is_empty() => return Err(unready("it exited".into())),
@@ -103,6 +106,8 @@ impl NodeProcess {
         };
         let ready =
             ready.nodes.into_iter().next().ok_or_else(|| unready("its ready line lists no node".into()))?;
+
+        // The node would block if it filled a pipe that nobody reads.
         host.spawn("stdout of a node", async move {
             drop(tokio::io::copy(&mut stdout, &mut tokio::io::sink()).await);
         });

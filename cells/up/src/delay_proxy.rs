@@ -103,6 +103,7 @@ async fn pass(
         }
         io::Result::Ok(())
     };
+
     let writing = async move {
         while let Some((due, chunk)) = in_flight.recv().await {
             let wait = due.saturating_sub(host.monotonic());
@@ -113,5 +114,6 @@ async fn pass(
         }
         io::Result::Ok(())
     };
+
     futures::future::try_join(reading, writing).await.map(|_| ())
 }

@@ -105,6 +105,7 @@ impl LoadBalancer {
         let health_checks = async move {
             join_all(looking.backends.iter().map(|place| looking.watch(place))).await;
         };
+
         let clients = async move {
             loop {
                 match clients.accept().await {
@@ -113,6 +114,7 @@ impl LoadBalancer {
                 }
             }
         };
+
         let operators = async move {
             let Some(operators) = operators else { return };
             loop {
@@ -122,6 +124,7 @@ impl LoadBalancer {
                 }
             }
         };
+
         [
             ("front look", health_checks.boxed()),
             ("front clients", clients.boxed()),

@@ -128,21 +128,20 @@ impl ClusterPlan {
         {
             return Err(PlanError::File(root.to_owned(), marker.refusal()));
         }
+
         let plan = Self { root: root.to_owned(), store, options: options.clone(), topology, addresses };
         let credentials = plan.credentials();
         if !credentials.join(AUTHORITY_FILE).exists() {
             folder::create_ca(&credentials, now)?;
         }
+
         for name in plan.names(false).chain(plan.names(true)).chain(plan.store().map(|store| store.name)) {
             for file in [credentials.join(format!("{name}.pem")), credentials.join(format!("{name}.key"))] {
                 remove_if_exists(&file)?;
             }
             let roles: Vec<String> = plan.roles(&name).map(str::to_owned).collect();
-            let cell = plan
-                .cell(&name)
-                .filter(|_| name != plan.store)
-                .map(|cell| CellId::parse(&cell))
-                .transpose()?;
+            let cell = if name == plan.store { None } else { plan.cell(&name) };
+            let cell = cell.map(|cell| CellId::parse(&cell)).transpose()?;
             folder::create_node_credentials_in_cell(
                 &credentials,
                 &NodeId::parse(&name)?,
@@ -152,6 +151,7 @@ impl ClusterPlan {
                 CERTIFICATE_DAYS,
             )?;
         }
+
         if plan.store().is_some() {
             plan.write(&plan.store, None, &[])?;
         }
@@ -160,11 +160,8 @@ impl ClusterPlan {
 
     /// Returns the folder of the certificates. All storing regions use that of the first.
     fn credentials(&self) -> PathBuf {
-        self.root
-            .parent()
-            .filter(|_| self.topology.storing_index() > 0)
-            .unwrap_or(&self.root)
-            .join("credentials")
+        let first_root = if self.topology.storing_index() > 0 { self.root.parent() } else { None };
+        first_root.unwrap_or(&self.root).join("credentials")
     }
     /// Returns the names of the nodes outside the home region, or of those in it.
     fn names(&self, is_remote: bool) -> impl Iterator<Item = String> {
@@ -189,9 +186,10 @@ impl ClusterPlan {
     }
     /// Returns a process's cell, or `None` if no cells were requested.
     fn cell(&self, name: &str) -> Option<String> {
-        match name == self.store {
-            true => self.topology.names_cells().then(|| STORE_CELL.to_owned()),
-            false => self.node(name)?.cell,
+        if name == self.store {
+            self.topology.names_cells().then(|| STORE_CELL.to_owned())
+        } else {
+            self.node(name)?.cell
         }
     }
     /// Returns a process's private address for metrics, if one is set. The store's follows those of the nodes.
@@ -211,6 +209,7 @@ impl ClusterPlan {
             let home = region_name(0);
             [format!("node.region={own}"), format!("cluster.home_region={home}")]
         });
+
         let sets = self
             .options
             .sets
@@ -244,7 +243,7 @@ impl ClusterPlan {
     /// Returns the addresses at which a node reaches those of `nodes` that are in the home region.
     fn seeds<'a>(&'a self, name: &str, nodes: &'a [NodeReady]) -> Vec<&'a str> {
         let address = |seed: &'a NodeReady| {
-            let proxy = self.addresses.proxies.get(&seed.node).filter(|_| self.region(name) > 0);
+            let proxy = if self.region(name) > 0 { self.addresses.proxies.get(&seed.node) } else { None };
             proxy.or(seed.address.as_ref()).map(String::as_str)
         };
         nodes.iter().filter(|seed| self.region(&seed.node) == 0).filter_map(address).collect()
@@ -271,6 +270,7 @@ impl ClusterPlan {
                 Value::Table(settings.into_iter().chain(witness).collect()),
             );
         }
+
         let (Some(count), region) = (self.topology.regions, self.region(name)) else { return };
         let proxy = self.addresses.proxies.get(name).cloned().unwrap_or_default();
         let settings = [
@@ -297,13 +297,15 @@ impl ClusterPlan {
             Bootstrap::Demo if name == FIRST_NODE => "demo",
             _ => "none",
         };
+
         let database = self.topology.any_database();
         // Without a store node, the first node is the seed.
         let is_first = name == self.topology.process_name(FIRST_NODE);
-        let seed = seeds.first().copied().filter(|_| database.is_some() && is_first);
+        let seed = if database.is_some() && is_first { seeds.first().copied() } else { None };
         let address = found.and_then(|found| found.address.as_deref()).or(seed).unwrap_or("127.0.0.1:0");
         let listen = found.and_then(|found| host_and_port(&found.base_url));
         let listen = listen.as_deref().unwrap_or("127.0.0.1:0");
+
         let mut actors = vec![("public_url", text(&self.addresses.public_urls[self.region(name)]))];
         // With TLS, clients are never sent to a node's own, plain address.
         if name != self.store && self.topology.tls_files.is_none() {
@@ -319,6 +321,7 @@ impl ClusterPlan {
         // The load balancer connects from loopback.
         let mut gateway = vec![("listen", text(listen)), ("trusted", list(vec!["127.0.0.1".to_owned()]))];
         gateway.extend(self.metrics_listen(name).map(|address| ("metrics_listen", text(&address))));
+
         let sections = [
             ("node", node),
             (
@@ -335,6 +338,7 @@ impl ClusterPlan {
             ("files", file_settings(path(&self.root.join(FILES)), &self.options.sets)),
             ("actors", actors),
         ];
+
         let mut table = Table::new();
         for (section, settings) in sections {
             let settings: Table = settings.into_iter().map(|(key, value)| (key.to_owned(), value)).collect();
@@ -345,6 +349,7 @@ impl ClusterPlan {
         let cassandra = self.topology.database.as_ref();
         table.extend(cassandra.map(|database| ("cassandra".to_owned(), database_section(database))));
         write_added(&self.topology.added, &mut table);
+
         // The database's URL may contain a password.
         let written = fs::create_dir_all(&folder)
             .and_then(|()| fs::File::create(&file)?.set_permissions(fs::Permissions::from_mode(0o600)))
@@ -381,8 +386,8 @@ fn database_section(database: &cells_store_cassandra::Config) -> Value {
 /// Adds the settings that differ from their defaults, with absolute paths.
 fn write_added(added: &cells_config::Added, file: &mut Table) {
     for (section, key, value) in added.changed() {
-        let path =
-            value.as_str().filter(|_| key.ends_with("_file")).and_then(|path| std::path::absolute(path).ok());
+        let given = if key.ends_with("_file") { value.as_str() } else { None };
+        let path = given.and_then(|path| std::path::absolute(path).ok());
         if let Value::Table(keys) = file.entry(section).or_insert_with(|| Table::new().into()) {
             keys.insert(key, path.map_or(value, |path| path.display().to_string().into()));
         }

@@ -68,6 +68,7 @@ impl LocalRegions {
         let scheme = if tls.is_some() { "https" } else { "http" };
         let mut regions =
             Self { ready: Vec::new(), listeners: Vec::new(), proxies: BTreeMap::new(), hides_metrics, tls };
+
         let nodes: Vec<_> = topology.nodes(options.nodes).collect();
         for region in 0..topology.region_count() {
             let address = listen_address(&options.listen, region);
@@ -84,6 +85,7 @@ impl LocalRegions {
             });
             regions.listeners.push(listener);
         }
+
         if !topology.region_round_trip.is_zero() {
             let names: Vec<String> =
                 nodes.into_iter().map(|node| node.name).chain([STORE.to_owned()]).collect();
@@ -134,6 +136,7 @@ impl LocalRegions {
                 LoadBalancer::new(host, &tiers).hiding_metrics(self.hides_metrics).with_tls(self.tls.clone()),
             );
             balancer.probe_all().await;
+
             for (label, serving) in balancer.serve(listener, operators.take()) {
                 let ends = stop.clone();
                 host.spawn(label, async move {

@@ -55,11 +55,14 @@ impl LocalCluster {
                 all.peers.push(format!("{}={address}", region_name(index)));
             }
         }
+
         let with_witness = regions.first().filter(|(_, topology)| topology.has_witness);
         let witness_options = with_witness.map(|(options, _)| options.clone());
         let witness_address = free_address(&host, REPLICATION_PORTS).map_err(failed)?;
         all.witness = with_witness.map(|_| format!("{}={witness_address}", witness::NAME));
+        // The listeners have kept any port from being chosen twice. The nodes bind these ports next.
         drop(reserved);
+
         let starting = regions.into_iter().enumerate().map(|(index, (mut options, mut topology))| {
             topology.storing = Some(StoringRegion { index, ..all.clone() });
             if index > 0 {
@@ -70,6 +73,7 @@ impl LocalCluster {
             Self::start_with(host.clone(), options, topology, telemetry)
         });
         let mut clusters = try_join_all(starting).await?;
+
         for (index, cluster) in clusters.iter_mut().enumerate() {
             let region = &mut cluster.regions.ready[0];
             region.region = region_name(index);
@@ -78,11 +82,13 @@ impl LocalCluster {
             region.processes =
                 cluster.store.iter().chain(&cluster.nodes).map(|child| child.ready.node.clone()).collect();
         }
+
         let mut first = clusters.remove(0);
         for other in &clusters {
             first.ready.nodes.extend_from_slice(&other.ready.nodes);
             first.regions.ready.extend_from_slice(&other.regions.ready);
         }
+
         if let Some(options) = witness_options {
             let spec =
                 witness::prepare(first.directory.path(), &witness_address, &options.sets, host.now_us())?;
@@ -90,6 +96,7 @@ impl LocalCluster {
             first.ready.nodes.push(process.ready.clone());
             first.nodes.push(process);
         }
+
         first.others = clusters;
         first._proxies = proxies;
         Ok(first)

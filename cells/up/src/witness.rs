@@ -24,6 +24,7 @@ pub(super) fn prepare(
     }
     let roles = [WITNESS_ROLE.to_owned()];
     folder::create_node_credentials(&credentials, &NodeId::parse(NAME)?, &roles, now, CERTIFICATE_DAYS)?;
+
     let [credentials, directory] = [&credentials, &data].map(|path| path.display().to_string());
     let table = toml::toml! {
         [node]
@@ -40,9 +41,11 @@ pub(super) fn prepare(
         listen = listen
         credentials = credentials
     };
+
     let file = data.join(CONFIG_FILE);
     let written = fs::create_dir_all(&data).and_then(|()| fs::write(&file, table.to_string()));
     written.map_err(|error| PlanError::File(file.clone(), error))?;
+
     // The environment may hold these settings for the other nodes.
     let own =
         ["gateway.metrics_listen=", "cassandra.url=", "postgres.url=", "mysql.url=", "node.region=witness"]

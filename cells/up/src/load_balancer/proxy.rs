@@ -73,6 +73,7 @@ pub(super) async fn serve(balancer: Arc<LoadBalancer>, stream: TcpStream) {
         },
         None => Box::new(stream),
     };
+
     let client = ClientConnection {
         balancer: &balancer,
         address,
@@ -87,18 +88,21 @@ pub(super) async fn serve(balancer: Arc<LoadBalancer>, stream: TcpStream) {
         .max_header_size(HEAD_BYTES_MAX)
         .max_buf_size(HEAD_BYTES_MAX)
         .half_close(true);
+
     let answer = service_fn(|request| Box::pin(async { Ok::<_, Infallible>(client.handle(request).await) }));
     let mut connection = builder.serve_connection(
         TokioIo::new(WriteTimeout::new(stream, balancer.host.clone(), WRITE_TIMEOUT)),
         answer,
     );
     let ended = poll_fn(|cx| connection.poll_without_shutdown(cx)).await;
+
     let parts = connection.into_parts();
     let mut stream = parts.io.into_inner();
     let Some((upgrade, open)) = client.upgraded.lock().await.take().filter(|_| ended.is_ok()) else {
         let _ = balancer.host.timeout(CLOSE_TIMEOUT, linger(&mut stream)).await;
         return;
     };
+
     // The halves of a TCP stream share no lock.
     let Ok(Ok(mut node)) = upgrade.await.map(Upgraded::downcast::<TokioIo<TcpStream>>) else { return };
     let (from_node, to_node) = node.io.inner_mut().split();
@@ -116,9 +120,10 @@ impl ClientConnection<'_> {
         if self.balancer.hides_metrics && matches!(Route::of(head.uri.path()), Route::Metrics) {
             return refusal(StatusCode::NOT_FOUND, code::NOT_FOUND, Some(1));
         }
-        let answer = match proxy::is_upgrade(&head) {
-            true => self.upgrade(head).await,
-            false => self.call(head, RequestBody::unread(body)).await,
+        let answer = if proxy::is_upgrade(&head) {
+            self.upgrade(head).await
+        } else {
+            self.call(head, RequestBody::unread(body)).await
         };
         self.answered.store(true, Ordering::Relaxed);
         answer
@@ -237,6 +242,7 @@ impl Policy for ToAnyNode<'_> {
         if self.losses > 0 && !is_alive(self.balancer, backend).await {
             return Some(Err(SendError::NotApplied));
         }
+
         let request = Request::from_parts(self.head.clone(), body.for_attempt());
         let (sent, is_paused) = tokio::select! {
             biased;
@@ -247,6 +253,7 @@ impl Policy for ToAnyNode<'_> {
             self.losses += u32::from(!is_paused || self.kind == Kind::Socket);
             return Some(sent);
         };
+
         self.node = Some(node);
         let takes_no_work = answer.status() == StatusCode::SERVICE_UNAVAILABLE
             && !backend.is_ready.load(Ordering::Relaxed)
