@@ -80,11 +80,13 @@ pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
     let address = checked(&args.email)?;
     accounts.confirm_password(call).await?;
     allowance::take(context, person, VERIFICATIONS).await?;
+
     let secret = auth::secret::<SECRET_BYTES>(context);
     let wanted = Pending { email: address.clone(), hash: auth::hash(&secret) };
     pending(context, person)
         .put("", with_data(&wanted, expiry(context, LINK_TTL)), PutCondition::Either)
         .await?;
+
     let language = context.language(person).await;
     let url = format!("{}client/verify-email/{}-{secret}", base_url(context), person.0);
     let text = language.fill(

@@ -45,7 +45,9 @@ pub(crate) async fn read(call: &Call) -> ApiResult {
         first_screen::entries(&call.context, &call.me.login, tails[0], ("", usize::MAX)).await?;
     let mut answer = users(call, &entries).await?;
     answer.extend(stars(call).await?);
-    answer.extend((generation > 0).then(|| ("generation".to_owned(), generation.into())));
+    if generation > 0 {
+        answer.insert("generation".to_owned(), generation.into());
+    }
     let described: Vec<_> = entries.iter().map(|entry| Box::pin(conversation(call, entry))).collect();
     let conversations: Vec<Object> = stream::iter(described).buffered(CONCURRENT_READS).try_collect().await?;
     let emoji = emoji::list(call).await?.remove("emoji");
@@ -107,7 +109,10 @@ async fn open_modals(call: &Call) -> Result<Vec<Object>, Failure> {
     let mut modals = BTreeMap::new();
     let mut bytes = 0;
     let keep = |id: String, row: ItemRow| {
-        let Some(What::View(view)) = row.what.filter(|_| id.starts_with('V')) else { return };
+        if !id.starts_with('V') {
+            return;
+        }
+        let Some(What::View(view)) = row.what else { return };
         let shown = json::view_as(call.stored_json(), call.workspace(), &id, &view);
         if shown.get("type").is_some_and(|kind| kind == "modal") {
             bytes += view.body.len();

@@ -103,7 +103,9 @@ impl Details {
                 || first_channels::invalid(format!("{name:?} is not an open channel. Choose another."));
             let (id, row) = found.ok_or_else(missing)?;
             *name = id.to_string();
-            self.private_channels.extend((row.kind() == ConversationKind::Private).then(|| id.to_string()));
+            if row.kind() == ConversationKind::Private {
+                self.private_channels.push(id.to_string());
+            }
         }
         Ok(())
     }
@@ -195,11 +197,13 @@ async fn deliver(
         invitation.invitee = context.mint('U');
     }
     invitations(context, workspace).put(&id, invitation, PutCondition::Absent).await?;
+
     let path = format!("invite/{workspace}-{secret}");
     let url = format!("{}{path}", account::base_url(context));
     if details.email.is_empty() {
         return Ok(Issued { id, expires_us, url: Some(url), path: Some(format!("/{path}")) });
     }
+
     let closing = language.text("If you do not want to join, ignore this email.");
     let text = format!("{opening}\n\n{url}\n\n{closing}");
     let subject = language.text("Your invitation");
@@ -228,11 +232,13 @@ pub async fn issue(
     if !(1..=DAYS_MAX).contains(&days) {
         return Err(Failure::named(code::INVALID_EXPIRY));
     }
+
     if let Some(me) = inviter {
         check_inviter(context, workspace, &me.user, &details).await?;
     }
     admission::refuse_if_sso(context, workspace, None).await?;
     Box::pin(details.resolve_channels(context, workspace, inviter)).await?;
+
     let open = open_invitations(context, workspace, &details).await?;
     let id = inviter.map(|me| me.login.user.to_string()).unwrap_or_default();
     let own = open.iter().filter(|stored| stored.credential.inviter == id).count();
@@ -251,16 +257,18 @@ pub async fn issue(
             allowance::take(context, (workspace, &me.login.user), limit).await?;
         }
     }
+
     // The invited person has no language yet, so the email is in the inviter's.
-    let language = match inviter.filter(|_| !details.email.is_empty()) {
-        Some(me) => context.language((workspace, &me.login.user)).await,
-        None => Language::English,
+    let language = match inviter {
+        Some(me) if !details.email.is_empty() => context.language((workspace, &me.login.user)).await,
+        _ => Language::English,
     };
     let name = inviter.map_or(language.text("An administrator"), |me| json::real_name(&me.user));
     let opening = language.fill(
         "{inviter} has invited you to a workspace on Waggle, a team chat. To join, open this link within {period}:",
         &[("inviter", name), ("period", &language.plural(["a day", "{count} days"], days, &[]))],
     );
+
     let invitation = Credential {
         until_us: expiry(context, DAY * days as u32),
         note,

@@ -125,9 +125,10 @@ pub(crate) async fn confirm(context: &Context, request: &Request<'_>) -> Reply {
     if let Some(address) = unverified {
         mail::mark_verified(context, person, &address).await?;
     }
-    let (links, method) = match is_first {
-        true => (first::links(context, person), first::BY_FIRST_LINK),
-        false => (links(context, &workspace, &user), sessions::BY_LINK),
+    let (links, method) = if is_first {
+        (first::links(context, person), first::BY_FIRST_LINK)
+    } else {
+        (links(context, &workspace, &user), sessions::BY_LINK)
     };
     let admission = Admission::begin(context, request, person, method).await?;
     let failure = match links.remove(&hash).await {

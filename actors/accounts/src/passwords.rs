@@ -67,6 +67,7 @@ pub(crate) async fn sign_in(accounts: &Accounts, context: &Context, request: &Re
     let workspace = find_workspace(context, request.text("workspace").trim()).await?;
     let counted = format!("{}/{name}", workspace.as_ref().map_or("", WorkspaceId::as_str));
     accounts.attempts.count(context, &counted, request.address)?;
+
     let mut user = None;
     let mut hash = None;
     if let Some(workspace) = &workspace {
@@ -82,6 +83,7 @@ pub(crate) async fn sign_in(accounts: &Accounts, context: &Context, request: &Re
             read => read?,
         };
     }
+
     let is_right = permit.verify(&context.host, &request.text("password"), hash.clone()).await?;
     let workspace = workspace.ok_or_else(invalid)?;
     // The account's own password comes first. It is then never sent to a directory, and works while that is down.
@@ -96,6 +98,7 @@ pub(crate) async fn sign_in(accounts: &Accounts, context: &Context, request: &Re
             return Box::pin(crate::admit(context, request, (&workspace, &user), directory::METHOD)).await;
         }
     };
+
     accounts.attempts.count_success(context, &counted, request.address);
     let person = (&workspace, &user);
     let admission = Admission::begin(context, request, person, "password").await?;

@@ -88,6 +88,7 @@ pub(crate) async fn start(
     for hash in sessions.surplus(SESSIONS_MAX).await? {
         end(context, person, &hash).await?;
     }
+
     let must_be_first = method == BY_FIRST_LINK;
     let method = if must_be_first { BY_LINK } else { method };
     let until_us = expiry(context, SESSION_TTL);
@@ -96,10 +97,12 @@ pub(crate) async fn start(
     let data = with_data(&SessionData { address: request.address }, until_us);
     let session = Credential { method: method.to_owned(), user_agent, ..data };
     sessions.put(&key.hash(), session, PutCondition::Absent).await?;
+
     let kind = TokenKind::User;
     let scopes = Scopes::default_for(TokenKind::User).to_vec();
     let issue = Operation::IssueToken { hash: key.hash(), kind, scopes };
     context.execute(sessions.log.clone(), Command::system("", issue)).await?;
+
     // A session that was ended between the two steps had no token row to revoke yet.
     if sessions.get(&key.hash()).await?.is_none() {
         end(context, person, &key.hash()).await?;
@@ -110,6 +113,7 @@ pub(crate) async fn start(
         discard(context, person, &key).await;
         return Err(Failure::named(code::ACCOUNT_USED));
     }
+
     tracing::info!(workspace = %person.0, user = %person.1, method, "signed in");
     Ok(key)
 }

@@ -167,6 +167,7 @@ pub(crate) async fn call(accounts: &Accounts, call: &Call, action: &str) -> ApiR
     let person = sessions::caller(call);
     let session = &call.me.login.token_hash;
     let code = args.code;
+
     match action {
         "two-factor/setup" => {
             if is_enrolled(context, person).await? {

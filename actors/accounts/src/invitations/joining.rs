@@ -112,6 +112,7 @@ pub(crate) async fn accept(accounts: &Accounts, context: &Context, request: &Req
     if details.reusable {
         accounts.count_attempt(context, &format!("join/{hash}/{name}"), request.address)?;
     }
+
     let invitee = if details.reusable { context.mint('U') } else { stored.invitee.clone() };
     let invitee = UserId::parse(&invitee).map_err(|_| invalid())?;
     let password_hash = accounts.hasher.admit()?.hash(&context.host, &request.text("password")).await?;
@@ -120,6 +121,7 @@ pub(crate) async fn accept(accounts: &Accounts, context: &Context, request: &Req
     let bot_id = String::new();
     let add = Operation::AddUser { user, name: name.clone(), real_name, email, bot_id, admin: false };
     context.execute(Context::workspace(&workspace), Command::system("", add)).await?;
+
     let person = (&workspace, &invitee);
     let rest = async {
         // Of concurrent calls with different names, one adds the user. Of those with its name, one stores the password.
@@ -127,6 +129,7 @@ pub(crate) async fn accept(accounts: &Accounts, context: &Context, request: &Req
             .await?
             .filter(|row| row.name == name)
             .ok_or_else(invalid)?;
+
         if details.guest {
             let fields = vec![(profile::GUEST.to_owned(), "true".to_owned())];
             let restrict = Operation::ChangeUser { user: invitee.clone(), fields };
@@ -135,6 +138,7 @@ pub(crate) async fn accept(accounts: &Accounts, context: &Context, request: &Req
             join_default_channel(context, &workspace, &invitee).await?;
         }
         Box::pin(join_channels(context, person, UserId::parse(&stored.inviter).ok(), &details)).await?;
+
         match passwords::store(context, person, password_hash, PutCondition::Absent).await {
             Err(Refusal::Named(code::ITEM_EXISTS)) => return Err(invalid()),
             stored => stored?,
@@ -145,6 +149,7 @@ pub(crate) async fn accept(accounts: &Accounts, context: &Context, request: &Req
         if !details.reusable {
             invitations(context, &workspace).remove(&hash).await?;
         }
+
         audit(context, person, "invitation.accept", json!({ "user": stored.inviter })).await?;
         admission::admit(context, request, person, "invitation").await
     };

@@ -84,9 +84,10 @@ pub(crate) async fn answer(context: &Context, request: &Request<'_>) -> Reply {
     let person = (&workspace, &user);
     let code = request.text("code");
     let was_enrolled = is_enrolled(context, person).await?;
-    let recovery_codes = match was_enrolled {
-        true => verify(context, person, &code).await.map(|_| Object::new())?,
-        false => Box::pin(enrol(context, person, &hash, &code, PutCondition::Absent)).await?,
+    let recovery_codes = if was_enrolled {
+        verify(context, person, &code).await.map(|_| Object::new())?
+    } else {
+        Box::pin(enrol(context, person, &hash, &code, PutCondition::Absent)).await?
     };
     let rest = async {
         let key = Box::new(sessions::start(context, person, &method, request).await?);
