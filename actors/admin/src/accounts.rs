@@ -171,7 +171,8 @@ impl SetPolicy {
             "optional" => false,
             other => return usage(format!("mode must be required or optional, not {other:?}")),
         };
-        if let Some(me) = manager.sender().filter(|_| required)
+        if required
+            && let Some(me) = manager.sender()
             && !two_factor::is_enrolled(context, (workspace, me)).await.map_err(explained)?
         {
             return usage("Set up two-factor sign-in for your own account first.");

@@ -23,6 +23,7 @@ pub async fn run(context: &Context, me: &Identity, verb: &str, args: Value) -> R
     let open = command.and_then(|command| Some((command, command.description.administrators?)));
     let (command, action) = open.ok_or_else(|| Failure::named(code::NOT_FOUND))?;
     actors_access::settings::require(context, &me.login.workspace, me.actor(), action).await?;
+
     let description = &command.description;
     let workspace = &me.login.workspace;
     let mut args = if args.is_object() { args } else { Value::Null };
@@ -33,6 +34,8 @@ pub async fn run(context: &Context, me: &Identity, verb: &str, args: Value) -> R
     if me.actor().may(InWorkspace::Administer).is_err() {
         context.rates.call(description, &me.login, None)?;
     }
+
+    // The audit entry is stored first, so that the command does not run if it cannot be recorded.
     let caller = Caller { who: me.login.user.to_string(), via: actors_audit::VIA_USER, from: String::new() };
     let action = workspace::action(context, workspace, caller, description, &args).await;
     let entry = Box::pin(WorkspaceEntry::begin(context, workspace, description.verb, action)).await;
@@ -41,6 +44,7 @@ pub async fn run(context: &Context, me: &Identity, verb: &str, args: Value) -> R
         (Err(error), true) if Failure::from(error.clone()).is_retryable() => Err(Refusal::Unknown.into()),
         (result, _) => result,
     };
+
     let outcome = match &result {
         Ok(_) => Outcome::Done,
         Err(AdminError::Refused(Refusal::Unknown)) => Outcome::Unknown,

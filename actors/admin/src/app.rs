@@ -116,6 +116,7 @@ impl Create {
         plan.name = free_handle(context, &workspace, &plan.name).await?;
         let bot = UserId::parse(&context.mint('U')).map_err(|error| AdminError::Usage(error.to_string()))?;
         let [signing_secret, client_secret] = [(); 2].map(|()| auth::secret::<SECRET_BYTES>(context));
+
         let name = plan.name.clone();
         let scopes = plan.scopes.clone();
         let uses_oauth = !plan.redirect_urls.is_empty();
@@ -128,9 +129,11 @@ impl Create {
             Installation { bot: bot.clone(), bot_id, name: name.clone(), real_name, app, commands };
         installation.put_with(context, &workspace, &options).await?;
         view::write(context, &workspace, &bot, agent).await?;
+
         let bot_token = issue_token(context, &workspace, &bot, TokenKind::Bot, scopes).await?;
         let of_app = Scopes::default_for(TokenKind::App).to_vec();
         let app_token = issue_token(context, &workspace, &bot, TokenKind::App, of_app).await?;
+
         let row = context.store.user(&workspace, &bot).await?.unwrap_or_default();
         let mut environment = BTreeMap::from([
             (BOT_TOKEN, bot_token),
@@ -233,6 +236,7 @@ impl List {
             .await?
             .read(|directory| directory.bots().map(|(id, row)| (id.clone(), row.clone())).collect());
         bots.sort_by(|(one, _), (other, _)| one.cmp(other));
+
         let mut apps = Vec::new();
         for (bot, row) in bots {
             let log = Context::user(&workspace, &bot);

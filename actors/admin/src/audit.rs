@@ -74,7 +74,7 @@ impl AuditLog {
 
     /// Stores a new entry, and returns its shard and row.
     async fn add(&self, entry: Value) -> Result<(Option<LogId>, MessageRow), StoreError> {
-        let shard = shards::shard_of(&entry).filter(|_| self.shards.is_some());
+        let shard = if self.shards.is_some() { shards::shard_of(&entry) } else { None };
         let row = self.write(shard.clone(), Write::new(entry.to_string())).await?;
         if let Some(shard) = &shard {
             let index = audit_log::index_of(entry["node"].as_str().unwrap_or_default());
@@ -95,7 +95,9 @@ impl AuditLog {
     #[cluster::boxed]
     pub async fn finish(&self, entry: OpenEntry, outcome: Outcome, result: &Value) -> Result<(), StoreError> {
         let finished = entry.action.entry(entry.at_us, &outcome, result);
-        if let Some(created) = shards::created_shard(&finished).filter(|_| self.shards.is_some()) {
+        if self.shards.is_some()
+            && let Some(created) = shards::created_shard(&finished)
+        {
             self.write(Some(created), Write::new(finished.to_string())).await?;
         }
         self.write(entry.shard, Write::edit(entry.row, finished.to_string())).await.map(drop)

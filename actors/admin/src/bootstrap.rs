@@ -56,6 +56,7 @@ pub async fn bootstrap(context: &Context) -> Result<Option<Bootstrap>, AdminErro
     if conversations.rows.len() >= CHANNELS.len() {
         return Ok(None);
     }
+
     let user = NewUser { name: ADMIN.to_owned(), email: String::new(), bot: false, admin: true };
     let admin = match create_user(context, &workspace, &user).await {
         Err(AdminError::Refused(Refusal::Named(code::NAME_TAKEN))) => {
@@ -69,6 +70,7 @@ pub async fn bootstrap(context: &Context) -> Result<Option<Bootstrap>, AdminErro
             made => drop(made?),
         }
     }
+
     let login = Login {
         workspace: workspace.clone(),
         user: admin.clone(),

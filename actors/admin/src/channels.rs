@@ -142,6 +142,7 @@ impl List {
         let state = self.state.as_deref();
         one_of("kind", wanted_kind, &KINDS)?;
         one_of("state", state, &STATES)?;
+
         let query = names::fold(self.query.unwrap_or_default().trim().trim_start_matches('#'));
         let own = memberships(manager).await?;
         let is_wanted = |id: &ConversationId, row: &ConversationRow| {
@@ -151,6 +152,7 @@ impl List {
                 && state.is_none_or(|state| (state == "archived") == row.archived)
                 && names::fold(&row.name).contains(&query)
         };
+
         let read = |after| manager.context.store.conversations(&manager.workspace, after, PAGE_ROWS);
         let (mut found, mut next) = page::scan(read, page::after(self.after)?, self.limit, is_wanted).await?;
         // The cursor is always a listed channel, so that it does not reveal a hidden conversation.
@@ -158,6 +160,7 @@ impl List {
             (found, next) = page::scan(read, next, self.limit, is_wanted).await?;
         }
         let next = next.and(found.last().map(|(id, _)| id.clone()));
+
         let rows = found.into_iter().map(|(id, row)| {
             let private = row.kind() == ConversationKind::Private;
             let created = row.created_us / 1_000_000;
@@ -254,15 +257,18 @@ impl Show {
         let log = Context::conversation(&workspace, &channel);
         let row = store.conversation(&workspace, &channel).await?.unwrap_or_default();
         let head = store.head(&log).await?.map(|(_, head)| head).unwrap_or_default();
+
         let page = store.members(&log, None, MEMBERS_MAX).await?;
         let reads: Vec<_> = page.rows.iter().map(|(user, _)| store.user(&workspace, user)).collect();
         let mut members = Vec::new();
         for (row, (user, _)) in try_join_all(reads).await?.into_iter().zip(&page.rows) {
             members.push(Member { id: user.to_string(), name: row.unwrap_or_default().name });
         }
+
         let range = MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: true, limit: MESSAGES_MAX };
         let message = |row: MessageRow| Message { ts: ts::format(row.us), seq: row.seq, user: row.sender };
         let messages = message_pages::map(&**store, &log, 0, range, message).await?;
+
         Ok(Shown {
             id: channel.to_string(),
             kind: kind(&row),

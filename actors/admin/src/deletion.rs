@@ -182,6 +182,7 @@ impl Plan {
             }
             return Ok(planned);
         }
+
         let confirm = confirm.as_ref().map_or("", Secret::expose);
         if confirm != name && confirm.trim().trim_start_matches(['#', '@']) != name {
             let kind = subject.kind();
@@ -189,6 +190,7 @@ impl Plan {
                 "nothing was deleted: this cannot be undone, so `confirm` must repeat the {kind}'s name"
             ));
         }
+
         if let Subject::User { user, .. } = &subject {
             // The workspace's log refuses this for its last owner, whatever has happened since the check.
             deactivation::deactivate(context, &workspace, user).await?;
@@ -293,6 +295,7 @@ impl Rename {
         if name.is_empty() || name.chars().any(char::is_control) {
             return usage("name must not be blank or contain control characters");
         }
+
         // People and operators find a workspace by its id, name or domain, so none may lead to another one.
         let domain = if self.keep_domain {
             context.store.workspace(&workspace).await?.unwrap_or_default().domain
@@ -310,6 +313,7 @@ impl Rename {
             }
             crate::regions::check_name(context, text).await?;
         }
+
         settings::put(context, &workspace, WORKSPACE_NAME_ITEM_ID, json!({ "name": name, "domain": domain }))
             .await?;
         Ok(Renamed { id: workspace.to_string(), name, domain })

@@ -113,6 +113,7 @@ impl Add {
         if manager.admin.is_some() && all(manager).await?.len() >= ITEMS_MAX {
             return usage(format!("the workspace has {ITEMS_MAX} emoji; remove one first"));
         }
+
         match (&self.url, &self.alias_for, &self.image) {
             (Some(given), None, None) => {
                 url = given.expose().to_owned();
@@ -134,7 +135,9 @@ impl Add {
         if alias_for == id {
             return usage("an emoji cannot be an alias for itself");
         }
+
         let added = insert(manager, &id, Emoji { url: url.clone(), alias_for }).await;
+        // After an unknown outcome the emoji may exist, so its image must stay.
         if self.image.is_some() && added.as_ref().is_err_and(|refusal| *refusal != Refusal::Unknown) {
             images::remove(context, &manager.workspace, &url).await;
         }
@@ -241,10 +244,11 @@ fn image_error(failure: &Failure) -> AdminError {
 /// Returns the emoji's name as reactions use it: lower case, without colons.
 pub(crate) fn stored_name(name: &str) -> Result<String, AdminError> {
     let name = names::compose(name.trim_matches(':'));
-    match (1..=ITEM_ID_BYTES_MAX).contains(&name.chars().count()) && names::is_plain(&name, "_+-'") {
-        true => Ok(name),
-        false => usage(format!(
+    if (1..=ITEM_ID_BYTES_MAX).contains(&name.chars().count()) && names::is_plain(&name, "_+-'") {
+        Ok(name)
+    } else {
+        usage(format!(
             "an emoji name may contain only lower-case letters, digits and _+-', 1 to {ITEM_ID_BYTES_MAX} of them"
-        )),
+        ))
     }
 }

@@ -309,12 +309,14 @@ impl Set {
                 *stored = given.iter().map(|one| one.0.clone()).filter(|text| !text.is_empty()).collect();
             }
         }
+
         match &self.ca_certificates {
             // A browser's form ends its lines differently.
             Some(Value::String(text)) => source.ca_certificates = text.trim().replace('\r', ""),
             Some(_) => return usage("ca_certificates must be a text in PEM format"),
             None => {}
         }
+
         one_of("start_tls", self.start_tls.as_deref(), &["auto", "always", "never"])?;
         source.start_tls = match self.start_tls.as_deref() {
             Some("always") => StartTls::Always,

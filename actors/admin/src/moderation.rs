@@ -172,6 +172,7 @@ impl Links {
         let after = page::after((!completed.is_empty()).then(|| completed.to_owned()))?;
         let users = context.store.users(workspace, after, LINK_USERS).await?;
         let resumed = FileId::parse(last_file).ok().and_then(|file| file.owner());
+
         let mut links = Vec::new();
         let mut files_read = 0;
         for (user, _) in &users.rows {
@@ -184,7 +185,10 @@ impl Links {
                 .items(&Context::user(workspace, user), ItemKind::File, after, LINK_FILES)
                 .await?;
             links.extend(files.rows.iter().filter_map(|(_, row)| Link::of(user, row)));
-            if let Some((last, _)) = files.rows.last().filter(|_| files.more) {
+
+            if files.more
+                && let Some((last, _)) = files.rows.last()
+            {
                 return Ok((links, Some(format!("{completed}:{last}"))));
             }
             completed = user.as_str();

@@ -20,7 +20,8 @@ pub(crate) struct Page<Row> {
 impl<Row> Page<Row> {
     /// Creates the page for `rows`, which were made from the stored page `read`.
     pub(crate) fn new<K: ToString, V>(name: &'static str, rows: Vec<Row>, read: &ListPage<K, V>) -> Self {
-        Self { name, rows, next: read.rows.last().filter(|_| read.more).map(|(last, _)| last.to_string()) }
+        let next = if read.more { read.rows.last().map(|(last, _)| last.to_string()) } else { None };
+        Self { name, rows, next }
     }
 
     /// Creates the page that starts `rows`, which are all the remaining ones.
@@ -52,7 +53,7 @@ pub(crate) async fn scan<K: Clone, V, Read: Future<Output = Result<ListPage<K, V
     let mut found = Vec::new();
     for _ in 0..SCAN_READS_MAX {
         let page = read(after).await?;
-        after = page.rows.last().filter(|_| page.more).map(|(key, _)| key.clone());
+        after = if page.more { page.rows.last().map(|(key, _)| key.clone()) } else { None };
         found.extend(page.rows.into_iter().filter(|(key, row)| is_wanted(key, row)));
         if found.len() > limit {
             found.truncate(limit);

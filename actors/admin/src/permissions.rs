@@ -149,6 +149,7 @@ async fn show(manager: &Manager<'_>) -> Result<Shown, AdminError> {
     let workspace = &manager.workspace;
     let caller = manager.admin.map(Identity::actor);
     let stored = actors_access::settings::read(context, workspace).await?;
+
     let row = |permission: &Permission| Row {
         setting: permission.name,
         value: stored.audience(permission.action).unwrap_or(permission.default).name().to_owned(),
@@ -156,6 +157,7 @@ async fn show(manager: &Manager<'_>) -> Result<Shown, AdminError> {
         choices: names(permission.choices),
         allowed: caller.map(|actor| actor.may_under(&stored, permission.action).is_ok()),
     };
+
     let edit_window_seconds = stored.edit_window().seconds();
     let edit_window = Row {
         setting: EditWindow::NAME,
@@ -164,6 +166,7 @@ async fn show(manager: &Manager<'_>) -> Result<Shown, AdminError> {
         choices: Vec::new(),
         allowed: caller.map(|_| edit_window_seconds != Some(0)),
     };
+
     let language = Row {
         setting: LANGUAGE,
         value: actors_search::language::read(context, workspace).await?.name().to_owned(),
@@ -171,6 +174,7 @@ async fn show(manager: &Manager<'_>) -> Result<Shown, AdminError> {
         choices: languages(),
         allowed: caller.map(|_| true),
     };
+
     let mut settings: Vec<Row> = PERMISSIONS.iter().map(row).chain([language, edit_window]).collect();
     if caller.is_none_or(|actor| actor.may(InWorkspace::Administer).is_ok()) {
         settings.extend(Box::pin(administrators_rows(context, workspace)).await?);

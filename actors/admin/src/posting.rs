@@ -98,12 +98,14 @@ impl Set {
         if self.user.len() > USERS_MAX {
             return usage(format!("at most {USERS_MAX} further users can be allowed to post"));
         }
+
         let mut users = BTreeSet::new();
         for name in &self.user {
             users.insert(find::user(context, workspace, name).await?.to_string());
         }
         let rule =
             posting::from_json(&json!({ "mode": mode.name(), "users": users, "threads": self.threads }));
+
         // RTM clients receive a conversation's preference as a frame.
         let mut frame = posting::to_json(rule.as_ref());
         frame["type"] = "channel_posting_change".into();

@@ -168,18 +168,21 @@ impl Create {
         if !KINDS.contains(&self.kind.as_str()) {
             return usage(format!("kind must be one of: {}", KINDS.join(", ")));
         }
+
         let workspace = &me.login.workspace;
         let reporter = &me.login.user;
         let us = message_time(&self.ts)?;
         let channel = find::channel_for(context, me, &self.channel).await?;
         let reported = message(context, &Context::conversation(workspace, &channel), us).await?;
         let author = reported.ok_or(Refusal::Named(code::MESSAGE_NOT_FOUND))?.sender;
+
         let log = Context::workspace(workspace);
         let own = format!("{PREFIX}{reporter}");
         let open = context.store.items(&log, ItemKind::Credential, Some(own.clone()), OPEN_MAX).await?;
         if open.rows.iter().filter(|(id, _)| id.starts_with(&own)).count() == OPEN_MAX {
             return Err(Refusal::Named(code::TOO_MANY_REPORTS).into());
         }
+
         let hash = auth::hash(&format!("{channel}:{us}"));
         let id = format!("{reporter}{}", hash[..HASH_CHARS].to_uppercase());
         let mut report = Stored {
@@ -191,6 +194,7 @@ impl Create {
             note: String::new(),
         };
         put(context, log, &id, &report, PutCondition::Absent).await?;
+
         if let Some(note) = &self.note {
             // The ids let the deletion of the channel or the author find the note.
             report.note = note.expose().into();
@@ -211,7 +215,8 @@ impl List {
                 reports.push(Box::pin(describe(manager, id, &Report::of(id, row)?)).await?);
             }
         }
-        let next = page.rows.last().filter(|_| page.more).and_then(|(id, _)| id.strip_prefix(PREFIX));
+        let next =
+            if page.more { page.rows.last().and_then(|(id, _)| id.strip_prefix(PREFIX)) } else { None };
         Ok(Page::until("reports", reports, next))
     }
 }
@@ -247,12 +252,14 @@ async fn describe(manager: &Manager<'_>, id: &str, report: &Report) -> Result<Li
         state: "deleted",
         ..Listed::default()
     };
+
     let Some(conversation) = context.store.conversation(workspace, &report.channel).await? else {
         return Ok(listed);
     };
     if !report.is_readable(context, manager.admin).await? {
         return Ok(Listed { state: "hidden", ..listed });
     }
+
     listed.channel = report.channel.to_string();
     listed.channel_name = conversation.name;
     listed.ts = ts::format(report.stored.us);

@@ -55,7 +55,9 @@ async fn read_or_create(host: &Host, store: &dyn Store) -> Result<Option<StoreId
         return Ok(Some(identity));
     }
     let mut texts = vec!["created".to_owned()];
-    texts.extend(was_restored(store).await?.then(|| "restored".to_owned()));
+    if was_restored(store).await? {
+        texts.push("restored".to_owned());
+    }
     // A refusal means that another node was first.
     append(host, store, log_id(), &Head::default(), texts).await?;
     StoreIdentity::read(store).await
@@ -121,6 +123,7 @@ async fn append(
 ) -> Result<bool, StoreError> {
     let mut batch = BatchId([0; 16]);
     host.entropy().fill(&mut batch.0);
+
     let first_us = host.now_us().max(head.last_us + 1);
     let event = |(offset, text): (u64, String)| {
         let content = Some(Content { text, ..Content::default() });
@@ -134,6 +137,7 @@ async fn append(
         }
     };
     let events: Vec<Event> = (0..).zip(texts).map(event).collect();
+
     let append = Append {
         slot: Router::slot(&log),
         log,
@@ -235,7 +239,7 @@ pub async fn unconfirmed_loss(store: &dyn Store, now_us: Micros) -> Result<Optio
     let Some(rollback) = Rollback::read(store).await? else { return Ok(None) };
     let is_reported =
         now_us.saturating_sub(rollback.at_us) < REPORTED_FOR_US && !is_confirmed(store, rollback).await?;
-    Ok(rollback.lost_since_us.filter(|_| is_reported))
+    Ok(if is_reported { rollback.lost_since_us } else { None })
 }
 
 /// How a store that no node uses relates to the one that nodes have last used.

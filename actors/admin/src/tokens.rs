@@ -139,6 +139,7 @@ impl Create {
         if row.deactivated {
             return usage(format!("{:?} is deactivated; run `user reactivate` first", row.name));
         }
+
         let kind = match self.kind.unwrap_or_default().to_ascii_lowercase().as_str() {
             "" | "bot" if row.bot => TokenKind::Bot,
             "" | "user" => TokenKind::User,
@@ -150,11 +151,13 @@ impl Create {
         if manager.admin.is_some() && scope.len() > SCOPES_MAX {
             return usage(format!("a token can have at most {SCOPES_MAX} scopes"));
         }
+
         if row.bot {
             guard::check(manager, &user, &scope, self.current_token.as_ref()).await?;
         } else if manager.sender().is_some_and(|admin| *admin != user) {
             return usage("you can create a token only for yourself or for a bot");
         }
+
         let token = issue_token(context, &workspace, &user, kind, scope.clone()).await?;
         Ok(Created {
             id: token_id(&auth::hash(&token)),
@@ -180,12 +183,15 @@ impl Revoke {
         let not_found = || AdminError::NotFound { kind: "token", name: "<redacted>".to_owned() };
         let key = key_of(self.token.expose());
         let Some((hash, row)) = look_up_key(context, &key).await? else {
-            let Some(directory) = regions::directory(context).filter(|_| admin.is_none()) else {
-                return Err(not_found());
-            };
-            let found = directory.find_token(&key).await?;
-            return Err(found.map_or_else(not_found, |(id, home)| regions::homed_elsewhere(&id, &home)));
+            if admin.is_none()
+                && let Some(directory) = regions::directory(context)
+                && let Some((id, home)) = directory.find_token(&key).await?
+            {
+                return Err(regions::homed_elsewhere(&id, &home));
+            }
+            return Err(not_found());
         };
+
         let (Ok(workspace), Ok(user)) = (WorkspaceId::parse(&row.workspace), UserId::parse(&row.user)) else {
             return Err(not_found());
         };
@@ -198,6 +204,7 @@ impl Revoke {
         if regions::directory(context).is_some() {
             find::workspace(context, workspace.as_str()).await?;
         }
+
         if !row.revoked && !cluster::planted!(RevocationLost) {
             let command = LogCommand::system("", Operation::RevokeToken { hash });
             context.execute(Context::user(&workspace, &user), command).await?;
@@ -229,6 +236,7 @@ impl List {
                 && (lists_all || (!row.revoked && webhook_channel(row).is_none()))
         };
         let (found, next) = scan(manager, self.after, is_wanted).await?;
+
         let mut rows = Vec::new();
         for (hash, row) in found {
             let Ok(user) = UserId::parse(&row.user) else { continue };
@@ -236,7 +244,9 @@ impl List {
                 continue;
             }
             let listed = Listed::read(manager, &user, &hash, &row).await?;
-            rows.extend((lists_all || !listed.revoked).then_some(listed));
+            if lists_all || !listed.revoked {
+                rows.push(listed);
+            }
         }
         Ok(Page::until("tokens", rows, next))
     }
@@ -303,6 +313,7 @@ impl CreateWebhook {
             // A webhook's token reads nothing, so the bot's other conversations do not matter.
             self.channel = changes::allowing(manager, &self.channel, InConversation::Join).await?.to_string();
         }
+
         let user = find::user(context, workspace, &self.user).await?;
         let channel = find::channel(context, workspace, &self.channel).await?;
         let bot = context.store.user(workspace, &user).await?.unwrap_or_default().bot_id;
@@ -315,12 +326,14 @@ impl CreateWebhook {
                  cannot post to any channel; choose another bot, or ask an operator",
             );
         }
+
         let mut scopes = if self.any_channel { webhook::any_channel_scopes() } else { Vec::new() };
         match self.dialect.unwrap_or_default().to_ascii_lowercase().as_str() {
             "" | "slack" => {}
             "mattermost" => scopes.push(webhook::MATTERMOST_SCOPE.to_owned()),
             other => return usage(format!("dialect must be slack or mattermost, not {other:?}")),
         }
+
         let (url, token) = create_webhook_with(context, workspace, &channel, (&user, &bot), scopes).await?;
         Ok(Webhook {
             id: token_id(&auth::hash(&token)),
@@ -345,6 +358,7 @@ impl ListWebhooks {
     async fn apply(self, manager: &Manager<'_>) -> Result<Page<ListedWebhook>, AdminError> {
         let is_wanted = |row: &TokenRow| !row.revoked && webhook_channel(row).is_some();
         let (found, next) = scan(manager, self.after, is_wanted).await?;
+
         let mut rows = Vec::new();
         for (hash, row) in found {
             let (Ok(bot), Some(target)) = (UserId::parse(&row.user), webhook_channel(&row)) else { continue };
@@ -357,17 +371,20 @@ impl ListWebhooks {
                     (target.to_string(), row.unwrap_or_default().name)
                 }
             };
+
             let has = |wanted: &str| row.scopes.iter().any(|scope| scope == wanted);
-            rows.extend((!revoked).then_some(ListedWebhook {
-                id,
-                name,
-                user,
-                channel,
-                channel_name,
-                any_channel: has(webhook::ANY_CHANNEL_SCOPE),
-                dialect: if has(webhook::MATTERMOST_SCOPE) { "mattermost" } else { "slack" },
-                created,
-            }));
+            if !revoked {
+                rows.push(ListedWebhook {
+                    id,
+                    name,
+                    user,
+                    channel,
+                    channel_name,
+                    any_channel: has(webhook::ANY_CHANNEL_SCOPE),
+                    dialect: if has(webhook::MATTERMOST_SCOPE) { "mattermost" } else { "slack" },
+                    created,
+                });
+            }
         }
         Ok(Page::until("webhooks", rows, next))
     }

@@ -163,10 +163,11 @@ impl Create {
                 "an administrator can create only a bot, without a role or an address; invite people instead";
             return usage(why);
         }
-        let role = self.role.as_deref().and_then(Role::parse).filter(|_| !self.bot);
+        let role = if self.bot { None } else { self.role.as_deref().and_then(Role::parse) };
         if role.is_none() && self.role.is_some() {
             return usage("role must be owner, admin, member or guest, and a bot has none");
         }
+
         let email = self.email.map(|email| email.expose().to_owned()).unwrap_or_default();
         let user = NewUser { name: self.name, email, bot: self.bot, admin: self.admin == Some(true) };
         let id = create_user(context, workspace, &user).await?;

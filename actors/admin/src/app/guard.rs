@@ -36,6 +36,7 @@ pub(crate) async fn check(
     if !Box::pin(sees_more(manager, bot)).await? {
         return Ok(());
     }
+
     let held = match auth::identify(manager.context, current_token.map_or("", Secret::expose).trim()).await {
         Ok(me)
             if me.login.workspace == manager.workspace
@@ -47,6 +48,7 @@ pub(crate) async fn check(
         Ok(_) | Err(Refusal::Named(_)) => return usage(NEEDS_TOKEN),
         Err(refusal) => return Err(refusal.into()),
     };
+
     // An app-level token and a URL receive the events that the app's scopes allow.
     let app = app_settings(manager.context, &Context::user(&manager.workspace, bot)).await?;
     let of_app = app.map_or_else(|| Scopes::default_for(TokenKind::Bot).to_vec(), |app| app.scopes);

@@ -118,6 +118,7 @@ impl Rotate {
         let workspace = &manager.workspace;
         let (bot, app) = find_app(manager, &self.user).await?;
         guard::check(manager, &bot, &[], self.current_token.as_ref()).await?;
+
         let secret = auth::secret::<SECRET_BYTES>(context);
         let environment = match self.kind.as_str() {
             "signing-secret" => {

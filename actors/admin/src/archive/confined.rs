@@ -172,6 +172,7 @@ impl Confined<'_> {
         let mut demoted = Vec::new();
         let listed = args["users"].as_array_mut().map(std::mem::take).unwrap_or_default();
         let count = listed.len();
+
         for mut user in listed {
             let Ok(id) = UserId::parse(user["id"].as_str().unwrap_or_default()) else { continue };
             if let Some(row) = context.store.user(&job.workspace, &id).await? {
@@ -185,8 +186,11 @@ impl Confined<'_> {
                 if self.verb == Users::VERB {
                     job.record_creation(context, id.as_str()).await?;
                 }
-                demoted.extend(ROLE_FIELDS.iter().any(|field| user[*field] == true).then(|| id.to_string()));
+                if ROLE_FIELDS.iter().any(|field| user[*field] == true) {
+                    demoted.push(id.to_string());
+                }
             }
+
             ROLE_FIELDS.iter().for_each(|field| user[*field] = false.into());
             // The id could be that of an existing app's bot.
             if let Some(profile) = user["profile"].as_object_mut() {
@@ -194,6 +198,7 @@ impl Confined<'_> {
             }
             users.push(user);
         }
+
         let invalid = count - users.len();
         args["users"] = users.into();
         args["unchanged"] = unchanged.into();
@@ -216,6 +221,7 @@ impl Confined<'_> {
         if let Some(aliases) = args["aliases"].as_array_mut() {
             aliases.retain(|alias| alias.as_str().is_some_and(|alias| alias.len() == DERIVED_ID_CHARS));
         }
+
         // The id of a direct conversation derives from its members, so a channel could occupy it in advance.
         if let Ok(id) = channel_id(&args["conversation"]["id"])
             && !id.as_str().starts_with('C')
@@ -224,12 +230,14 @@ impl Confined<'_> {
         {
             args["conversation"]["id"] = format!("{id}{RESERVED_ID_SUFFIX}").into();
         }
+
         let checked = crate::run(self.context, Conversation::CHECK_VERB, &args).await?;
         let channel = channel_id(&checked["id"])?;
         self.require_open(&channel).await?;
         if self.verb == Conversation::CHECK_VERB {
             return Ok(checked);
         }
+
         if is_private && checked["new"] == true {
             self.job.record_creation(self.context, channel.as_str()).await?;
         }
@@ -240,6 +248,7 @@ impl Confined<'_> {
     async fn files(&self, mut args: Value) -> Result<Value, AdminError> {
         let channel = channel_id(&args["channel"])?;
         self.require_open(&channel).await?;
+
         let mut allowed = Vec::new();
         let mut failed = Vec::new();
         for file in items(&args["files"]) {
@@ -251,13 +260,13 @@ impl Confined<'_> {
                     || self.may_read(&other).await?
                     || self.job.has_created(self.context, other.as_str()).await?;
             }
-            match is_allowed {
-                true => allowed.push(file.clone()),
-                false => {
-                    failed.push(json!({ "id": link.id, "why": "it belongs to a private conversation here" }))
-                }
+            if is_allowed {
+                allowed.push(file.clone());
+            } else {
+                failed.push(json!({ "id": link.id, "why": "it belongs to a private conversation here" }));
             }
         }
+
         args["files"] = allowed.into();
         let mut answer = self.run(&args).await?;
         if let Some(all) = answer["failed"].as_array_mut() {

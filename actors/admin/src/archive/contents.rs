@@ -112,7 +112,10 @@ impl ReadFile {
             None => id.owner().is_some_and(|owner| self.user.as_deref() == Some(owner.as_str())),
         };
         let kept = access::stored_metadata(context, &workspace, &id).await?;
-        let Some(file) = kept.and_then(|kept| kept.file).filter(|_| belongs) else { return missing(LINK) };
+        if !belongs {
+            return missing(LINK);
+        }
+        let Some(file) = kept.and_then(|kept| kept.file) else { return missing(LINK) };
         if scan::check(&file).is_err() {
             return missing("it has not passed the virus scan");
         }
@@ -167,7 +170,7 @@ impl PersonalItems {
         let found = Self::LISTS.into_iter().find(|(name, _)| *name == self.list);
         let (_, kind) = found.ok_or(AdminError::NotFound { kind: "list", name: self.list })?;
         let page = context.store.items(&log, kind, self.after, PAGE_ITEMS_MAX).await?;
-        let next = page.rows.last().filter(|_| page.more).map(|(id, _)| id.clone());
+        let next = if page.more { page.rows.last().map(|(id, _)| id.clone()) } else { None };
         let public_url = context.public_url(&workspace);
         let rows = page
             .rows

@@ -219,6 +219,7 @@ async fn find_destination(
 ) -> Result<Destination, AdminError> {
     let id = imported.id()?;
     let is_public = imported.kind == ConversationKind::Public;
+
     // Nothing more goes into a channel that was made private, because the archive would add its members too.
     let made_private = Refusal::Named(code::CHANNEL_MADE_PRIVATE);
     if let Some((channel, row)) = destinations::find(context, workspace, &id).await? {
@@ -237,6 +238,7 @@ async fn find_destination(
             _ => Err(Refusal::Named(code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE).into()),
         };
     }
+
     if with_deleted(&*context.store).conversation(workspace, &id).await?.is_some_and(|row| row.deleted) {
         // Another channel may have the name by now.
         return Err(Refusal::Named(code::CHANNEL_DELETED).into());
@@ -244,6 +246,7 @@ async fn find_destination(
     if is_public && destinations::is_private_history(context, workspace, imported.first_us).await? {
         return Err(made_private.into());
     }
+
     let name = normalize_name(imported.source["name"].as_str().unwrap_or_default(), &id);
     let here = match find::channel(context, workspace, &name).await {
         Ok(here) => here,
@@ -252,6 +255,7 @@ async fn find_destination(
         }
         Err(error) => return Err(error),
     };
+
     let row = context.store.conversation(workspace, &here).await?.unwrap_or_default();
     let log = Context::conversation(workspace, &here);
     let head = context.store.head(&log).await?.map(|(_, head)| head).unwrap_or_default();
@@ -326,6 +330,7 @@ async fn create(
         members,
         created_us: imported.created_us,
     };
+
     for other in 1..=NAME_ATTEMPTS_MAX {
         let command = import_command(imported.creator.clone(), 0, 0, Body::ConversationAdded(added.clone()));
         match execute_with_retry(context, &log, command).await {

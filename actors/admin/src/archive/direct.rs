@@ -28,10 +28,11 @@ pub(super) async fn destination(
     let row = context.store.conversation(workspace, &own).await?;
     let is_small_group = kind == ConversationKind::Mpim && members.len() <= 2;
 
-    let is_own = match is_small_group {
+    let is_own = if is_small_group {
         // An earlier release has put such a group there.
-        true => context.store.message(&log, first_us).await?.is_some(),
-        false => row.is_none() || context.store.log(&log, 0, 1).await?.events.iter().any(is_imported_start),
+        context.store.message(&log, first_us).await?.is_some()
+    } else {
+        row.is_none() || context.store.log(&log, 0, 1).await?.events.iter().any(is_imported_start)
     };
     if is_own {
         return Ok((own, false));

@@ -28,7 +28,7 @@ pub(super) async fn users(context: &Context, args: &commands::ListUsers) -> Resu
     let workspace = find::workspace(context, &args.workspace).await?;
     let after = UserId::parse(args.after.as_deref().unwrap_or_default()).ok();
     let page = context.store.users(&workspace, after, PAGE_ROWS_MAX).await?;
-    let next = page.rows.last().filter(|_| page.more).map(|(user, _)| user.to_string());
+    let next = if page.more { page.rows.last().map(|(user, _)| user.to_string()) } else { None };
     let viewer = Viewer { email: true, now_us: context.host.now_us() };
     let shape = |(id, row): &(UserId, UserRow)| {
         let mut user = json::user(&workspace, id, &context.public_url(&workspace).user(row), viewer);
@@ -53,7 +53,7 @@ pub(super) async fn conversations(
     let all = args.all;
     let after = ConversationId::parse(args.after.as_deref().unwrap_or_default()).ok();
     let page = context.store.conversations(&workspace, after, PAGE_ROWS_MAX).await?;
-    let next = page.rows.last().filter(|_| page.more).map(|(channel, _)| channel.to_string());
+    let next = if page.more { page.rows.last().map(|(channel, _)| channel.to_string()) } else { None };
     let rows = match reader {
         Some(user) => readable(context, &workspace, user, page.rows).await?,
         None => page.rows,
@@ -112,7 +112,7 @@ pub(super) async fn members(context: &Context, args: &commands::ListMembers) -> 
     let after = UserId::parse(args.after.as_deref().unwrap_or_default()).ok();
     let page = context.store.members(&log, after, READ_ROWS_MAX).await?;
     let members: Vec<&str> = page.rows.iter().map(|(user, _)| user.as_str()).collect();
-    let next = members.last().filter(|_| page.more).map(|user| (*user).to_owned());
+    let next = if page.more { members.last().map(|user| (*user).to_owned()) } else { None };
     Ok(Listing { rows: members, next }.named("members"))
 }
 
@@ -128,6 +128,7 @@ pub(super) async fn history(context: &Context, args: &commands::History) -> Resu
     let store = &context.store;
     let (rows, after_page) =
         message_pages::read(&**store, &log, time(&args.thread).unwrap_or(0), range).await?;
+
     let count = rows.iter().take_while(|row| row.us <= to_us).count();
     let mut reactions = match &rows[..count] {
         [] => Vec::new(),
@@ -137,6 +138,7 @@ pub(super) async fn history(context: &Context, args: &commands::History) -> Resu
     for many in reactions.iter_mut().filter(|given| given.users.len() < given.count as usize) {
         complete_reaction_users(context, &log, many).await?;
     }
+
     let mut messages = Vec::with_capacity(count);
     let mut bytes = 0;
     let mut next = rows.get(count);
@@ -158,6 +160,7 @@ pub(super) async fn history(context: &Context, args: &commands::History) -> Resu
             let text = stored::to_text(&message);
             message = json!(MessageText { ts, reply_count: Some(row.reply_count.into()), json: Some(&text) });
         }
+
         bytes += message.to_string().len();
         if bytes > PAGE_BYTES_MAX && !messages.is_empty() {
             next = Some(row);
@@ -165,6 +168,7 @@ pub(super) async fn history(context: &Context, args: &commands::History) -> Resu
         }
         messages.push(message);
     }
+
     let next = next.map(|row| row.us).or(after_page).map(ts::format);
     Ok(Listing { rows: messages, next }.named("messages"))
 }

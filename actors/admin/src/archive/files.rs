@@ -49,6 +49,7 @@ pub(super) async fn import_files(context: &Context, args: &commands::Files) -> R
     if unfinished.len() > FILES_MAX {
         return usage(format!("files must have at most {FILES_MAX} entries"));
     }
+
     let mut counts = ImportCounts::default();
     let mut wanted = Vec::new();
     let mut failed = Vec::new();
@@ -72,6 +73,7 @@ pub(super) async fn import_files(context: &Context, args: &commands::Files) -> R
         }
         context.host.sleep(POLL_INTERVAL).await;
     }
+
     actors_retention::record_import(context, &workspace).await?;
     Ok(json!(ImportedFiles { counts, wanted, unfinished: unfinished.into_iter().cloned().collect(), failed }))
 }

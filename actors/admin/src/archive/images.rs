@@ -115,6 +115,7 @@ impl Image {
         let Some(subject) = user.map(Subject::Photo).or(name.map(Subject::Emoji)) else {
             return Ok(skipped(code::INVALID_NAME));
         };
+
         let exists = match &subject {
             Subject::Emoji(name) => context.store.item(&log, ItemKind::Emoji, name).await?.is_some(),
             Subject::Photo(user) => match context.store.user(&workspace, user).await? {
@@ -127,6 +128,7 @@ impl Image {
         if exists || context.value(&log, &subject.record_id()).await?.is_some() {
             return Ok(ImportCounts { known: 1, ..ImportCounts::default() });
         }
+
         if mode == Mode::Write {
             if let Err(failure) = Box::pin(self.store(context, &workspace, &subject)).await {
                 return Ok(skipped(explain(&failure)));
@@ -165,12 +167,14 @@ impl Image {
                 keep(name, Emoji { url: public_url(path), alias_for: String::new() })
             }
         };
+
         execute_with_retry(context, &Context::workspace(workspace), Command::system("", operation)).await?;
         Ok(())
     }
 
     async fn bytes(&self, context: &Context) -> Result<Vec<u8>, Failure> {
-        let Some(url) = self.url.as_str().filter(|_| self.content.is_null()) else {
+        let url = if self.content.is_null() { self.url.as_str() } else { None };
+        let Some(url) = url else {
             let content = self.content.as_str().unwrap_or_default();
             return BASE64_STANDARD.decode(content).map_err(|_| Failure::named(code::BAD_IMAGE));
         };

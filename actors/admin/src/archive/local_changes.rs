@@ -65,7 +65,7 @@ impl LocalChanges {
     pub(super) async fn record(&self, context: &Context, log: &LogId) -> Result<(), AdminError> {
         let mut after = self.tail;
         let mut end = u64::MAX;
-        let mut newest_us = self.last_us.filter(|_| self.is_latest);
+        let mut newest_us = if self.is_latest { self.last_us } else { None };
         while after < end {
             let page = context.store.log(log, after, READ_ROWS_MAX).await?;
             let Some(last) = page.events.last() else { break };

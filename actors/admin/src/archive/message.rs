@@ -32,6 +32,7 @@ pub(super) fn posted(message: &Value, has_sender: bool, config: &Config) -> Resu
     if is_change_notice(message) {
         return Err("no_message");
     }
+
     let subtype = message["subtype"].as_str().unwrap_or_default();
     let (kind, value) = match kind(subtype) {
         MessageKind::Topic => (MessageKind::Topic, message.get("topic")),
@@ -41,6 +42,7 @@ pub(super) fn posted(message: &Value, has_sender: bool, config: &Config) -> Resu
     };
     // A notice that lacks its new value has it only in its text, so it is kept as an ordinary message.
     let (kind, value) = value.map_or((MessageKind::Unknown, &Value::Null), |value| (kind, value));
+
     let mut content = match kind {
         MessageKind::Unknown => Some(parse_content(message, config)?),
         MessageKind::Tombstone => None,
@@ -60,6 +62,7 @@ pub(super) fn posted(message: &Value, has_sender: bool, config: &Config) -> Resu
     if let Some(content) = &mut content {
         keep_origin(content, message, kind, has_sender);
     }
+
     let own = time(&message["ts"]);
     let thread_us = time(&message["thread_ts"]).filter(|us| Some(*us) != own).unwrap_or_default();
     let edited = &message["edited"];
@@ -124,6 +127,7 @@ fn parse_content(message: &Value, config: &Config) -> Result<Content, &'static s
     if text.len() > config.text_chars_max && markup::unescaped(text).chars().count() > config.text_chars_max {
         return Err(code::MSG_TOO_LONG);
     }
+
     let part = |name: &str| match &message[name] {
         Value::Null => Ok(String::new()),
         Value::Array(items) if items.is_empty() => Ok(String::new()),
@@ -137,6 +141,7 @@ fn parse_content(message: &Value, config: &Config) -> Result<Content, &'static s
     };
     let icons = &message["icons"];
     let url = ["image_72", "image_64", "image_48", "image_36"].map(|size| url(&icons[size]));
+
     let mut content = Content {
         text: text.to_owned(),
         blocks: part("blocks")?,
@@ -152,6 +157,7 @@ fn parse_content(message: &Value, config: &Config) -> Result<Content, &'static s
         reminder: message["subtype"] == "reminder_add",
         ..Content::default()
     };
+
     for shared in files(message).iter().take(FILES_MAX) {
         let mut shown = file(shared, posted_us);
         // Only Waggle's ids have an owner, and only its messages hold a file by naming it.

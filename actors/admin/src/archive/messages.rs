@@ -174,6 +174,7 @@ async fn post(
         let mut answers = stream::iter(commands)
             .map(|command| context.execute(log.clone(), command))
             .buffered(IN_FLIGHT_MAX);
+
         let from = at;
         let mut stopped = None;
         while let Some(answer) = answers.next().await {
@@ -185,6 +186,7 @@ async fn post(
                 Err(refusal) => stopped = Some(refusal),
             }
         }
+
         tries = if at > from { 0 } else { tries + 1 };
         if let Some(refusal) = stopped {
             if refusal.retry_after_ms() == 0 || tries > RETRIES_MAX {
@@ -206,6 +208,7 @@ pub(super) async fn import_reactions(
     let mut counts = ImportCounts::default();
     let local = LocalChanges::read(context, &log).await?;
     let mut user_lookup = UserLookup::new(context, &workspace, &args.pending_users);
+
     // Concurrent commands may overtake each other, so each message's emoji get their order from these rounds.
     let mut rounds: BTreeMap<usize, Vec<Command>> = BTreeMap::new();
     for message in items(&args.messages) {
@@ -213,6 +216,7 @@ pub(super) async fn import_reactions(
             counts.skip(code::BAD_TIMESTAMP);
             continue;
         };
+
         // Do not restore reactions that users have removed since the import.
         let is_in_use = local.may_concern(target_us);
         let mut places = BTreeMap::new();
@@ -242,6 +246,7 @@ pub(super) async fn import_reactions(
             }
         }
     }
+
     for commands in rounds.into_values() {
         let mut answers = stream::iter(commands)
             .map(|command| super::execute_with_retry(context, &log, command))
@@ -250,6 +255,7 @@ pub(super) async fn import_reactions(
             counts.record(answer)?;
         }
     }
+
     if mode == Mode::Write && counts.new > 0 {
         local.record(context, &log).await?;
     }

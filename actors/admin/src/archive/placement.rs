@@ -124,6 +124,7 @@ async fn read_stored(
     let end_us = group.us.saturating_add(MILLISECOND_US).max(from_us.saturating_add(count as u64));
     let mut missing = BTreeMap::<&Fingerprint, usize>::new();
     group.messages.iter().for_each(|message| *missing.entry(message).or_default() += 1);
+
     let mut stored = Vec::new();
     let mut gap = 0;
     for us in (from_us..end_us).take_while(|us| *us <= last_us) {
@@ -132,11 +133,13 @@ async fn read_stored(
         if missing.is_empty() || (gap >= GAP_MAX && !is_partial) {
             break;
         }
+
         let Some(row) = context.store.message(log, us).await? else {
             gap += 1;
             continue;
         };
         gap = 0;
+
         let found = Fingerprint::new(&row.sender, row.content.as_ref().map_or("", |content| &content.text));
         match missing.get_mut(&found) {
             Some(left) if *left > 1 => *left -= 1,
@@ -187,12 +190,14 @@ fn place(group: &Group, stored: &[(Micros, Fingerprint)], from_us: Micros, last_
             }
         }
     }
+
     let mut next_us = stored.last().map_or(from_us, |(us, _)| us + 1);
     // The reactions and members of an earlier import have taken the microseconds after its last message. Without a
     // match, the group's messages were deleted here, and must not come back.
     if unmatched.len() < stored.len() && last_us < group.us.saturating_add(MILLISECOND_US) {
         next_us = next_us.max(last_us + 1);
     }
+
     let mut take_next = || {
         let us = next_us;
         next_us = us.saturating_add(1);

@@ -30,6 +30,7 @@ pub(super) async fn finalize(context: &Context, args: &commands::Settle) -> Resu
         // Local changes since the import take precedence. For example, a removed member stays removed.
         return Ok(json!(ImportCounts::default()));
     }
+
     let row = context.store.conversation(&workspace, &channel).await?.unwrap_or_default();
     let mut users = UserLookup::new(context, &workspace, &args.pending_users);
     let mut steps = Vec::new();
@@ -47,6 +48,7 @@ pub(super) async fn finalize(context: &Context, args: &commands::Settle) -> Resu
             steps.push((None, Body::Joined(Joined { user: user.to_string(), inviter: String::new() })));
         }
     }
+
     if let Some((by, topic, set_us)) = description(&source["topic"], row.topic_us, &mut counts) {
         steps.push((users.find(by).await?, Body::TopicSet(TopicSet { topic, set_us })));
     }
@@ -56,6 +58,7 @@ pub(super) async fn finalize(context: &Context, args: &commands::Settle) -> Resu
     steps
         .extract_if(.., |(by, _)| users.erasure(by.as_ref()).is_some_and(|erasure| erasure.messages))
         .for_each(|_| counts.skip("topics and purposes: their author has been erased here"));
+
     for pin in items(&source["pins"]) {
         let Some(target_us) = time(&pin["id"]) else {
             counts.skip("pins: only pins of messages are imported");
@@ -74,6 +77,7 @@ pub(super) async fn finalize(context: &Context, args: &commands::Settle) -> Resu
             counts.skip("pins: the pinned message is not in the archive");
         }
     }
+
     // The final request also sets the archived status, to either value.
     match source["is_archived"].as_bool().filter(|archived| *archived != row.archived) {
         Some(_) if args.is_older => counts.skip("archived status: a later archive has been imported"),
@@ -87,6 +91,7 @@ pub(super) async fn finalize(context: &Context, args: &commands::Settle) -> Resu
         Some(false) => steps.push((None, Body::Unarchived(Unarchived {}))),
         None => {}
     }
+
     for (by, what) in steps {
         counts.record(execute_with_retry(context, &log, import_command(by, 0, 0, what)).await)?;
     }

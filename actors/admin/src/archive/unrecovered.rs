@@ -79,6 +79,7 @@ impl Unrecovered {
             }
             reader = Some(user);
         }
+
         let mut page = Texts { messages: Vec::new(), next: self.after.clone() };
         let mut bytes = 0;
         for _ in 0..PAGE_TEXTS_MAX {
@@ -114,8 +115,13 @@ impl Unrecovered {
             is_covered &= !self.own || source.sender == reader.as_str();
             is_covered &= !export::readable(context, workspace, reader, rows).await?.is_empty();
         }
-        let text = unrecovered::get(context, workspace, &source).await?.filter(|_| is_covered);
+
+        let text = unrecovered::get(context, workspace, &source).await?;
+        if !is_covered {
+            return Ok(None);
+        }
         let Some(Text { thread_us, content, until_us, .. }) = text else { return Ok(None) };
+
         let Source { kind, channel, sender, us, .. } = source;
         let user_name = user_name(context, workspace, &sender).await?;
         let stored = MessageRow { us, sender, thread_us, content: Some(content), ..MessageRow::default() };

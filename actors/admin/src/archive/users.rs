@@ -63,11 +63,14 @@ impl ExistingUsers {
                     known.emails.insert(row.email.to_lowercase(), user.clone());
                 }
                 if let Some((user, row)) = directory.user(wanted["id"].as_str().unwrap_or_default()) {
-                    known.without_profile.extend(row.profile.is_none().then(|| user.clone()));
+                    if row.profile.is_none() {
+                        known.without_profile.insert(user.clone());
+                    }
                     known.ids.insert(user.to_string(), user.clone());
                 }
             }
         });
+
         for wanted in batch {
             if let Ok(id) = UserId::parse(wanted["id"].as_str().unwrap_or_default())
                 && !known.ids.contains_key(id.as_str())
@@ -94,8 +97,10 @@ impl ExistingUsers {
         let by_id = self.ids.get(id).or_else(|| self.authors.get(id)).or_else(|| self.matched.get(id));
         let address = email(user);
         let by_name = || {
-            let may_match = user["is_stranger"] != true && !self.unlike_namesake.contains(id);
-            let (local, other) = self.names.get(&name(user)).filter(|_| may_match)?;
+            if user["is_stranger"] == true || self.unlike_namesake.contains(id) {
+                return None;
+            }
+            let (local, other) = self.names.get(&name(user))?;
             (address.is_empty() || other.is_empty()).then_some(local)
         };
         by_id.or_else(|| self.emails.get(&address)).or_else(|| self.erased_namesakes.get(id)).or_else(by_name)
@@ -118,7 +123,7 @@ fn derived_id(id: &Value) -> Option<UserId> {
 
 /// Returns the account under which an earlier import has stored the messages of a user without an id of their own.
 fn author(user: &Value) -> Option<UserId> {
-    UserId::parse(user["author"].as_str().filter(|_| has_derived_id(user))?).ok()
+    if has_derived_id(user) { UserId::parse(user["author"].as_str()?).ok() } else { None }
 }
 
 /// Returns whether a namesake is another kind of account. A match would give one the other's private conversations.
@@ -177,6 +182,7 @@ pub(super) async fn import_users(
     let separate = items(&args.separate);
     let known = ExistingUsers::read(context, &workspace, batch).await?;
     let mut result = ImportedUsers::default();
+
     for user in batch {
         let archive_id = user["id"].as_str().unwrap_or_default();
         let found = if separate.contains(&user["id"]) { known.ids.get(archive_id) } else { known.find(user) };
@@ -196,11 +202,13 @@ pub(super) async fn import_users(
                 let row = context.store.user(&workspace, local_id).await?.unwrap_or_default();
                 import_profile(context, &workspace, local_id, user, row.email).await?;
             }
+
             let standing = Standing { context, workspace: &workspace, id: local_id, entry: user, mode };
             Box::pin(standing.compare(args, &mut result)).await?;
             result.ids.insert(archive_id.to_owned(), local_id.as_str().into());
             continue;
         }
+
         let Some(id) = UserId::parse(archive_id).ok().filter(|id| SystemLog::of_user(id).is_none()) else {
             result.counts.skip("invalid_user_id");
             continue;
@@ -218,6 +226,7 @@ pub(super) async fn import_users(
             Err(refusal) => return Err(refusal.into()),
         }
     }
+
     if mode == Mode::Write {
         remember_aliases(context, &workspace, args, &result.ids).await?;
     }
@@ -297,6 +306,7 @@ async fn import_profile(
     let role = roles.into_iter().find_map(|(flag, role)| (user[flag] == true).then_some(role));
     // A stranger belongs to another organisation, and only shared a channel with the source workspace.
     let is_stranger = user["is_stranger"] == true;
+
     let changed = UserChanged {
         user: id.to_string(),
         real_name: real_name(user),
@@ -319,9 +329,10 @@ async fn import_profile(
         }),
         email,
         guest: is_stranger || user["is_restricted"] == true,
-        role: role.filter(|_| !is_stranger).map_or(0, |role| role.to_wire().into()),
+        role: if is_stranger { 0 } else { role.map_or(0, |role| role.to_wire().into()) },
         ..UserChanged::default()
     };
+
     execute_with_retry(context, &log, import_command(None, 0, 0, Body::UserChanged(changed))).await?;
     Ok(())
 }

@@ -116,6 +116,7 @@ impl Action {
             "at_us": at_us, "who": who, "via": via, "from": from, "node": self.node,
             "verb": self.verb, "args": self.args,
         });
+
         entry["outcome"] = match outcome {
             Outcome::Done => "done".into(),
             Outcome::Refused(_) => "refused".into(),
@@ -126,6 +127,7 @@ impl Action {
             let may_leak = self.has_names && self.args.values().any(|value| value == OMITTED);
             entry["error"] = if may_leak { OMITTED.into() } else { clean(reason, TEXT_CHARS_MAX).into() };
         }
+
         if let Some(id) = affected_id(result) {
             entry["id"] = id.into();
         }

@@ -79,13 +79,16 @@ pub async fn action(
 ) -> Action {
     let mut named = args.as_object().cloned().unwrap_or_default();
     // Some commands on a user take the user as `name`.
-    if let Some(name) = named.get("name").cloned().filter(|_| command.verb.starts_with("user.")) {
+    if command.verb.starts_with("user.")
+        && let Some(name) = named.get("name").cloned()
+    {
         named.entry("user").or_insert(name);
     }
-    let list = args["value"].as_str().filter(|_| actors_audit::names::lists_channels(args));
+    let list = if actors_audit::names::lists_channels(args) { args["value"].as_str() } else { None };
     if let Some(list) = list {
         named.insert("value".to_owned(), list.split(',').map(str::trim).collect());
     }
+
     for argument in ["user", "member", "to", "channel"].into_iter().chain(list.map(|_| "value")) {
         let names = match named.get_mut(argument) {
             Some(Value::Array(names)) => &mut names[..],
@@ -102,6 +105,7 @@ pub async fn action(
             *name = id.ok().into();
         }
     }
+
     Action::of(caller, context.router.me().as_str(), command, &named.into()).without_names()
 }
 
