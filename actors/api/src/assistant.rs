@@ -137,7 +137,9 @@ pub async fn threads(call: &Call) -> ApiResult {
         let parent = if us == 0 { None } else { call.context.store.message(&log, us).await? };
         if parent.as_ref().is_some_and(|row| row.kind() == MessageKind::Tombstone) {
             let parts = streams::parts(call, &thread).await?;
-            threads.extend((!parts.is_empty()).then(|| (name, json!(parts))));
+            if !parts.is_empty() {
+                threads.insert(name, json!(parts));
+            }
         } else if us == 0 || parent.is_some() {
             threads.insert(name, json!(thread.parts(call).await?));
         }

@@ -211,6 +211,7 @@ async fn edit(call: &Call, args: &Update<'_>, cleared: u32) -> ApiResult {
         return Err(Failure::named(code::NO_TEXT));
     }
     let (channel, us) = target_message(&args.message)?;
+
     // The stored message only supplies the omitted parts. The channel actor decides whether the caller may edit it.
     let before = call.context.store.message(&call.log(&channel), us).await?;
     let before = before.filter(|row| row.sender == call.user().as_str());
@@ -220,6 +221,7 @@ async fn edit(call: &Call, args: &Update<'_>, cleared: u32) -> ApiResult {
     {
         call.advise("argument_ignored", "reply_broadcast=false does not undo a broadcast".to_owned());
     }
+
     let before = Box::new(before.and_then(|row| row.content).unwrap_or_default());
     let mut content = Content::clone(&before);
     omitted::copy(cleared, &Content::default(), &mut content);
@@ -228,6 +230,7 @@ async fn edit(call: &Call, args: &Update<'_>, cleared: u32) -> ApiResult {
     content.files = attach::requested(call, &channel, file_ids).await?;
     let named = attach::referenced_by_edit(call, &channel, Some(&*before), &content).await?;
     content.files.extend(named);
+
     let done =
         execute_message_command(call, &channel, Operation::Edit { target_us: us, content }, String::new())
             .await?;

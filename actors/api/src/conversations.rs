@@ -147,15 +147,14 @@ pub async fn of_user(call: &Call) -> ApiResult {
     if user != *call.user() && call.context.store.user(call.workspace(), &user).await?.is_none() {
         return Err(Failure::named(code::USER_NOT_FOUND));
     }
-    let prefs = match args.exclude_muted.get()? {
-        true if user != *call.user() => {
-            return Err(Failure::argument(
-                "exclude_muted",
-                "only users themselves know what they have muted",
-            ));
-        }
-        true => Prefs::read(&call.context, call.workspace(), &user).await?,
-        false => Prefs::default(),
+    let excludes_muted = args.exclude_muted.get()?;
+    if excludes_muted && user != *call.user() {
+        return Err(Failure::argument("exclude_muted", "only users themselves know what they have muted"));
+    }
+    let prefs = if excludes_muted {
+        Prefs::read(&call.context, call.workspace(), &user).await?
+    } else {
+        Prefs::default()
     };
 
     // The cursor names a conversation, so the page must end at one that the caller can see.
@@ -163,7 +162,7 @@ pub async fn of_user(call: &Call) -> ApiResult {
     let mut after = page.after.clone();
     loop {
         let listed = call.context.store.joined(call.workspace(), &user, after, page.rows()).await?;
-        after = listed.rows.last().filter(|_| listed.more).map(|(id, _)| id.clone());
+        after = if listed.more { listed.rows.last().map(|(id, _)| id.clone()) } else { None };
         let ids = listed
             .rows
             .into_iter()
@@ -176,7 +175,7 @@ pub async fn of_user(call: &Call) -> ApiResult {
     }
     let has_more = after.is_some() || wanted.len() > page.limit;
     wanted.truncate(page.limit);
-    let next = wanted.last().filter(|_| has_more).map(|last| last.id.clone());
+    let next = if has_more { wanted.last().map(|last| last.id.clone()) } else { None };
     page_response(call, &wanted, next).await
 }
 
@@ -194,6 +193,7 @@ pub async fn info(call: &Call) -> ApiResult {
             channel.insert("is_open".into(), membership::is_open(call, &visible).await?.into());
         }
     }
+
     if !args.include_num_members.get()? {
         channel.remove("num_members");
     }
@@ -203,6 +203,7 @@ pub async fn info(call: &Call) -> ApiResult {
         let locale = users::locale(call, other.as_ref().unwrap_or(call.user())).await?;
         channel.insert("locale".into(), locale.into());
     }
+
     let mut answer = json::object(json!({ "channel": channel }));
     if args.return_app_home.get()?
         && let Some(page) = app_home::home_view(call, &visible).await?
@@ -245,7 +246,8 @@ impl PageMerger {
     }
     fn take<V>(&mut self, listed: &ListPage<ConversationId, V>, keep: impl Fn(&ConversationId, &V) -> bool) {
         self.ids.extend(listed.rows.iter().filter(|(id, row)| keep(id, row)).map(|(id, _)| id.clone()));
-        if let Some((last, _)) = listed.rows.last().filter(|_| listed.more)
+        if listed.more
+            && let Some((last, _)) = listed.rows.last()
             && self.horizon.as_ref().is_none_or(|horizon| last < horizon)
         {
             self.horizon = Some(last.clone());

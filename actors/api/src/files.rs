@@ -186,6 +186,7 @@ pub fn file_json(call: &Call, found: &AccessibleFile) -> Object {
             format!("{}files-pub/{}/{}", account::base_url(&call.context), names.as_str(), found.public);
         shape.extend(json::object(json!({ "public_url_shared": true, "permalink_public": url })));
     }
+
     let mut channels = Vec::new();
     let mut groups = Vec::new();
     let mut ims = Vec::new();
@@ -207,6 +208,7 @@ pub fn file_json(call: &Call, found: &AccessibleFile) -> Object {
             *share,
         ));
     }
+
     shape.insert("is_public".into(), (!channels.is_empty()).into());
     let shares = [("public", public), ("private", private)]
         .into_iter()

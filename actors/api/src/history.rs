@@ -124,6 +124,7 @@ pub async fn history(call: &Call) -> ApiResult {
     let bounds = TimeBounds::read(&args.page.bounds)?;
     let cursor = args.page.cursor.map(|token| MessageCursor::read(&token)).transpose()?;
     let limit = args.limit.get()?;
+
     let context = &call.context;
     let log = call.log(&access::id(args.page.channel.get()?)?);
     let bounds = bounds.after(cursor);
@@ -136,15 +137,18 @@ pub async fn history(call: &Call) -> ApiResult {
         _ => access::channel_with_scope(call, args.page.channel.get()?, "history").await?,
     };
     access::require_readable(call, &conversation)?;
-    let (mut rows, mut next_us) = match bounds.is_empty() {
-        true => (Vec::new(), None),
-        false => context.router.read_history_at(&*context.store, &log, range, tail).await?,
+
+    let (mut rows, mut next_us) = if bounds.is_empty() {
+        (Vec::new(), None)
+    } else {
+        context.router.read_history_at(&*context.store, &log, range, tail).await?
     };
     let _lease = lease_or_shorten(call, &mut rows, &mut next_us);
     let next = next_us.map(if bounds.from_oldest { MessageCursor::Newer } else { MessageCursor::Older });
     if bounds.from_oldest {
         rows.reverse();
     }
+
     let renderer =
         Renderer::load(call, &args.page.rendering, &conversation, &rows, StoredJson::Verbatim).await?;
     let messages = releasing(rows).map(|row| renderer.message(&row)).collect();
@@ -158,6 +162,7 @@ pub async fn history(call: &Call) -> ApiResult {
             "channel_actions_count": 0,
         }),
     );
+
     answer.extend(args.echo.oldest.map(|bound| ("oldest".to_owned(), bound.into())));
     answer.extend(args.echo.latest.map(|bound| ("latest".to_owned(), bound.into())));
     if let Some(next_cursor) = next {
@@ -175,6 +180,7 @@ pub async fn replies(call: &Call) -> ApiResult {
     let bounds = TimeBounds::read(&args.page.bounds)?;
     let cursor = args.page.cursor.map(|token| MessageCursor::read(&token)).transpose()?;
     let limit = args.limit.get()?;
+
     let conversation = readable(call, args.page.channel.get()?).await?;
     let log = call.log(&conversation.id);
     let store = &call.context.store;
@@ -182,13 +188,16 @@ pub async fn replies(call: &Call) -> ApiResult {
     if parent.thread_us != 0 {
         return Box::pin(only_reply(call, &args.page.rendering, &conversation, parent)).await;
     }
+
     let bounds = bounds.after(cursor);
-    let (mut rows, mut next_us) = match bounds.is_empty() || parent.reply_count == 0 {
-        true => (Vec::new(), None),
-        false => message_pages::read(&**store, &log, parent.us, bounds.range(false, limit)).await?,
+    let (mut rows, mut next_us) = if bounds.is_empty() || parent.reply_count == 0 {
+        (Vec::new(), None)
+    } else {
+        message_pages::read(&**store, &log, parent.us, bounds.range(false, limit)).await?
     };
     let _lease = lease_or_shorten(call, &mut rows, &mut next_us);
     let next = next_us.map(MessageCursor::Newer);
+
     // Assistant threads are in direct messages. Other threads do not pay for the extra read.
     let mut state = match conversation.row.kind() {
         ConversationKind::Im => crate::assistant::thread_state(call, &conversation.id, &parent).await?,
@@ -198,6 +207,7 @@ pub async fn replies(call: &Call) -> ApiResult {
     if args.with_subscription.get()? {
         subscription = Some(Box::pin(Subscription::of_parent(call, &conversation.id, &parent)).await?);
     }
+
     let parent_us = parent.us;
     let parent_user = parent.sender.clone();
     rows.insert(0, parent);
@@ -214,6 +224,7 @@ pub async fn replies(call: &Call) -> ApiResult {
         shape
     };
     let messages = releasing(rows).map(shape).collect();
+
     let mut answer = call.listing("messages", messages, json!({ "has_more": next.is_some() }));
     if let Some(subscription) = subscription {
         answer.insert("subscription".into(), json!(subscription));
@@ -244,7 +255,9 @@ fn lease_or_shorten(call: &Call, rows: &mut Vec<MessageRow>, next_us: &mut Optio
 
 /// Bolt keeps an assistant's context in its first reply, and needs that reply's `blocks` to update it.
 fn add_text_blocks(shape: &mut Object, reply: &MessageRow) {
-    if let Some(content) = reply.content.as_ref().filter(|_| is_by_bot(reply)) {
+    if is_by_bot(reply)
+        && let Some(content) = &reply.content
+    {
         shape
             .entry("blocks")
             .or_insert_with(|| actors_slack::blocks::text_blocks(&content.text, content.literal));
@@ -311,6 +324,7 @@ impl<'a> Renderer<'a> {
             }
             None => Vec::new(),
         };
+
         let has_metadata = args.include_all_metadata.get()?;
         let flags_removed_reactions = args.flag_removed_reactions.get()?;
         let bots = bot_profiles(call, rows).await?;
@@ -327,7 +341,9 @@ impl<'a> Renderer<'a> {
 
     fn message(&self, row: &MessageRow) -> Object {
         let mut shape = self.call.message_json(self.form, self.channel, row);
-        if let Some(profile) = self.bots.get(&row.sender).filter(|_| is_by_bot(row)) {
+        if is_by_bot(row)
+            && let Some(profile) = self.bots.get(&row.sender)
+        {
             shape.insert("bot_profile".into(), profile.clone());
         }
         let reactions = message::reactions_of(&self.reactions, row);

@@ -129,6 +129,7 @@ pub async fn counts(call: &Call) -> ApiResult {
     let args = Counts::parse(&call.args);
     let named = |one: &Reference| json!({ "channel": one.channel, "ts": ts::format(one.target_us) });
     let mut inbox = Inbox::open_cached(&call.context, &call.me.login).await?;
+
     let mut threads = Vec::new();
     let mut items = Vec::new();
     let channel = args.channel;
@@ -145,6 +146,7 @@ pub async fn counts(call: &Call) -> ApiResult {
     if channel.is_some() {
         return Ok(json::object(json!({ "threads": threads, "activity": [] })));
     }
+
     let mut activity = Activity::open(inbox).await?;
     for one in activity.references(true).await?.into_iter().take(CHECKS_MAX) {
         if items.len() < COUNT_MAX
@@ -164,6 +166,7 @@ pub async fn threads(call: &Call) -> ApiResult {
     let is_wanted = |thread: &FollowedThread| {
         has_scope(call, &thread.conversation) && (thread.unread > 0 || !is_unread_only)
     };
+
     let all = if is_unread_only { inbox.threads_with_news() } else { inbox.threads() };
     let mut page = Page::new(args.cursor.as_deref(), all, args.limit.get())?;
     while let Some(one) = page.take() {
@@ -175,6 +178,7 @@ pub async fn threads(call: &Call) -> ApiResult {
         else {
             continue;
         };
+
         let mut replies = Vec::new();
         for us in thread.latest {
             replies.extend(items::linked_message(call, &args.rendering, &thread.conversation, us).await?);
@@ -208,6 +212,7 @@ pub async fn activity(call: &Call) -> ApiResult {
             &[format!("types can list {}", TYPES.join(", "))],
         ));
     }
+
     let is_wanted = |reason: &str| types.is_empty() || types.iter().any(|name| name == reason);
     let mut activity = Activity::open(Inbox::open(&call.context, &call.me.login).await?).await?;
     let mut all = activity.references(false).await?;
@@ -216,6 +221,7 @@ pub async fn activity(call: &Call) -> ApiResult {
         Role::Reaction => is_wanted("reaction"),
         _ => types != ["reaction"],
     });
+
     let mut page = Page::new(args.cursor.as_deref(), all, args.limit.get())?;
     while let Some(one) = page.take() {
         if let Some(item) = activity.item(&one).await?
@@ -231,6 +237,7 @@ pub async fn activity(call: &Call) -> ApiResult {
             page.push(entry);
         }
     }
+
     let mut answer = page.finish(call, "items");
     answer.insert("last_read".into(), ts::format(activity.read_us()).into());
     Ok(answer)

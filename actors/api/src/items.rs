@@ -164,6 +164,7 @@ impl ItemPage {
         time: impl Fn(&ItemRow) -> Option<Micros>,
     ) -> Result<Self, Failure> {
         let after: Option<String> = page::after(name, cursor)?;
+
         let mut rows = BTreeMap::new();
         let mut bytes = 0;
         let mut first_omitted = None::<String>;
@@ -183,8 +184,9 @@ impl ItemPage {
             }
         };
         each(call, log, kind, keep).await?;
-        let next =
-            rows.keys().next_back().filter(|_| first_omitted.is_some()).map(|last| page::token(name, last));
+
+        let last = if first_omitted.is_some() { rows.keys().next_back() } else { None };
+        let next = last.map(|last| page::token(name, last));
         Ok(Self { rows, next })
     }
 

@@ -181,9 +181,10 @@ async fn open_response(
     already: bool,
     is_full_object: bool,
 ) -> ApiResult {
-    let channel = match is_full_object {
-        true => conversation_json(call, &conversation).await?,
-        false => json::object(json!({ "id": conversation.id.as_str() })),
+    let channel = if is_full_object {
+        conversation_json(call, &conversation).await?
+    } else {
+        json::object(json!({ "id": conversation.id.as_str() }))
     };
     let mut answer = json::object(json!({ "channel": channel }));
     if already {
@@ -232,6 +233,7 @@ pub async fn invite(call: &Call) -> ApiResult {
     if names == [call.user().as_str()] {
         return Err(Failure::named(code::CANT_INVITE_SELF));
     }
+
     let channel = access::channel_for_change(call, args.channel.get()?, ChangeKind::Invites).await?.id;
     let mut users = Vec::new();
     let mut refused = Vec::new();
@@ -244,9 +246,12 @@ pub async fn invite(call: &Call) -> ApiResult {
     }
     let errors: Value =
         refused.iter().map(|(user, code)| json!({ "user": user, "ok": false, "error": code })).collect();
-    if let Some((_, code)) = refused.first().filter(|_| !force || users.is_empty()) {
+    if (!force || users.is_empty())
+        && let Some((_, code)) = refused.first()
+    {
         return Err(Failure::named(*code).with("errors", errors));
     }
+
     let mut new = false;
     for user in users.iter().cloned() {
         new |= call.execute_in(&channel, Operation::Invite { user }).await?.seq != 0;
@@ -256,6 +261,7 @@ pub async fn invite(call: &Call) -> ApiResult {
     let kind = ConversationKind::Unknown;
     let note = |user| create_conversation::record_membership(&call.context, workspace, user, &channel, kind);
     try_join_all(users.iter().map(note)).await?;
+
     let mut detail = json::Object::new();
     if !refused.is_empty() {
         detail.insert("errors".into(), errors);

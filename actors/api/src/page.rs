@@ -215,7 +215,7 @@ pub(crate) fn select<K: Ord + Display + FromStr>(
     };
     let first = after.map_or(0, |after| all.partition_point(|key| *key <= after));
     let range = first..all.len().min(first + limit);
-    let last = all[range.clone()].last().filter(|_| range.end < all.len());
+    let last = if range.end < all.len() { all[range.clone()].last() } else { None };
     let next = next(last.map(|key| token(kind, key)));
     Ok((range, object(json!({ "response_metadata": next }))))
 }

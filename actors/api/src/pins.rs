@@ -75,6 +75,7 @@ pub async fn list(call: &Call) -> ApiResult {
     let cursor = args.cursor.as_deref();
     let pins =
         ItemPage::read(call, cursor, (&log, ItemKind::Pin), (CURSOR_KIND, usize::MAX), newest_first).await?;
+
     let mut items = JsonList::default();
     let mut pins = pins.rows.into_iter();
     let mut next = None;
@@ -96,6 +97,7 @@ pub async fn list(call: &Call) -> ApiResult {
         }));
         next = (page::is_full(&items) && pins.len() > 0).then(|| page::token(CURSOR_KIND, position));
     }
+
     let mut answer = call.listing("items", items, json!({}));
     page::shortened(call, &mut answer, next);
     Ok(answer)

@@ -58,6 +58,7 @@ pub async fn set(call: &Call) -> ApiResult {
         return Err(invalid());
     }
     changes.iter().try_for_each(|(name, value)| args::check_depth(INVALID, name, value))?;
+
     let log = Context::user(call.workspace(), call.user());
     let zone = changes.remove(ZONE);
     check_capacity(call, &log, &changes).await?;
@@ -67,6 +68,7 @@ pub async fn set(call: &Call) -> ApiResult {
         time_zone::check(INVALID, &name)?;
         Box::pin(time_zone::set(call, name)).await?;
     }
+
     let is_about_notifications =
         changes.keys().any(|name| actors_notifications::prefs::NAMES.contains(&name.as_str()));
     for (name, value) in changes {
@@ -78,6 +80,7 @@ pub async fn set(call: &Call) -> ApiResult {
             actors_notifications::prefs_changed(&call.context, call.workspace(), call.user()).await?;
         changed.problems.into_iter().for_each(|problem| call.warn(INVALID, problem));
     }
+
     let mut answer = get(call).await?;
     if sets_zone && let Some(user) = call.context.store.user(call.workspace(), call.user()).await? {
         answer["prefs"][ZONE] = name_of(&user).into();

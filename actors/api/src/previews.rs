@@ -93,12 +93,14 @@ pub async fn list(call: &Call) -> ApiResult {
     let content = readable_message(call, &args).await?.1.content.unwrap_or_default();
     let settings = settings::read(&call.context, call.workspace()).await?;
     let is_allowed = call.me.actor().may_under(&settings, InWorkspace::SeeLinkPreviews).is_ok();
+
     let mut outcomes = Vec::new();
-    if let Some(node) = call.context.router.extensions().get::<Arc<Previews>>().filter(|_| is_allowed) {
+    if is_allowed && let Some(node) = call.context.router.extensions().get::<Arc<Previews>>() {
         for (link, url) in wanted_links(&content, &account::base_url(&call.context)) {
             outcomes.push((link, find_or_start(&node, call, url)));
         }
     }
+
     let host = &call.context.host;
     let deadline = host.monotonic() + WAIT_MAX;
     let mut previews = Vec::new();
@@ -150,6 +152,7 @@ fn find_or_start(node: &Arc<Previews>, call: &Call, url: Url) -> Option<Outcome>
     let count = |result: &'static str| {
         metrics::counter!("waggle_link_previews_total", "result" => result).increment(1)
     };
+
     match found {
         Lookup::Known(outcome) => Some(outcome),
         Lookup::Limited => {

@@ -35,12 +35,14 @@ pub async fn set(call: &Call) -> ApiResult {
     let (id, before) = users::requested(call, args.user.as_deref()).await?;
     let context = &call.context;
     let person = (call.workspace(), &id);
+
     let mut fields = fields(&args)?;
     fields.retain(|(name, value)| name != "email" || value.trim() != before.email);
     complete_status(&mut fields, &before, context.host.now_us());
     let zone = fields.iter().find(|(name, _)| name == actors_model::time_zone::FIELD);
     let sets_zone =
         zone.map(|(_, name)| time_zone::check(code::INVALID_PROFILE, name)).transpose()?.is_some();
+
     let address = fields.iter().find(|(name, _)| name == "email").map(|(_, value)| value.trim().to_owned());
     if address.is_some() {
         call.me.actor().may(InWorkspace::Administer)?;
@@ -48,6 +50,7 @@ pub async fn set(call: &Call) -> ApiResult {
     }
     let command = Command::by(call.user(), Operation::ChangeUser { user: id.clone(), fields });
     call.execute(Context::workspace(call.workspace()), command).await?;
+
     if let Some(address) = address {
         Box::pin(account::announce_change(context, person, &before, &address)).await;
         let args = json!({ "user": id.as_str() });
@@ -56,6 +59,7 @@ pub async fn set(call: &Call) -> ApiResult {
     if sets_zone {
         time_zone::follow(context, call.workspace(), &id).await?;
     }
+
     let (id, row) = users::requested(call, args.user.as_deref()).await?;
     Ok(json::object(json!({ "username": row.name, "profile": profile_json(call, &id, &row) })))
 }

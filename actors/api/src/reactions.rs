@@ -75,6 +75,7 @@ pub async fn get(call: &Call) -> ApiResult {
 pub async fn list(call: &Call) -> ApiResult {
     let args = List::parse(&call.args);
     let user = users::requested_id(call, args.user.as_deref())?;
+
     let mut found = BTreeMap::new();
     let mut scan = MessageScan::start(call).await?;
     while let Some((conversation, rows)) = scan.next(call, |_| true).await? {
@@ -95,6 +96,7 @@ pub async fn list(call: &Call) -> ApiResult {
             }
         }
     }
+
     let keys: Vec<String> = found.keys().cloned().collect();
     let (mut rest, paging) = page::select(&args.page, CURSOR_KIND, &keys)?;
     let mut items = JsonList::default();
@@ -106,6 +108,7 @@ pub async fn list(call: &Call) -> ApiResult {
             items.push(json!({ "type": "message", "channel": conversation.id.as_str(), "message": message }));
         }
     }
+
     let next = rest.next().map(|at| page::token_at(&paging, CURSOR_KIND, &keys, at));
     let mut answer = call.listing("items", items, paging.into());
     page::shortened(call, &mut answer, next);

@@ -57,6 +57,7 @@ pub async fn add(call: &Call) -> ApiResult {
     if args.user.as_deref().is_some_and(|user| user != call.user().as_str()) {
         return Err(Failure::named(code::CANNOT_ADD_OTHERS));
     }
+
     let reminder = requested(call, &args)?;
     items::check_capacity(call, &user_log(call), ItemKind::Reminder).await?;
     // The conversation in which the reminder will be posted.
@@ -71,6 +72,7 @@ pub async fn add(call: &Call) -> ApiResult {
         }
         None => None,
     };
+
     // The caller's conversation with themselves receives a personal reminder, or a notice if posting fails.
     create_conversation::open_direct(&call.context, &call.me.login, &[]).await?;
     let channel = target.as_ref().map(ToString::to_string).unwrap_or_default();
@@ -81,6 +83,7 @@ pub async fn add(call: &Call) -> ApiResult {
     let announcement = format!("set up a reminder to “{}” in this channel.", reminder.text);
     let stored = items::put_timed(call, user_log(call), id.clone(), What::Reminder(reminder)).await?;
     let row = ItemRow { creator, what: Some(stored), ..ItemRow::default() };
+
     if let Some(target) = target {
         announce(call, &target, &id, announcement).await?;
     }

@@ -37,12 +37,14 @@ impl Call {
         let deadline = host.monotonic() + DEADLINE;
         let mut backoff = BACKOFF_FIRST;
         let mut unknown = None;
+
         loop {
             let failure = match changes::track(handler()).await {
                 (Ok(response), _) => return Ok(response),
                 (Err(failure), true) if failure.is_retryable() => Refusal::Unknown.into(),
                 (Err(failure), _) => self.adjust_failure(failure),
             };
+
             let may_succeed =
                 failure.code == Refusal::Unknown.code() || (unknown.is_some() && failure.is_retryable());
             let failure = unknown.unwrap_or(failure);
@@ -54,6 +56,7 @@ impl Call {
             {
                 return Err(failure);
             }
+
             host.sleep(backoff).await;
             backoff = (2 * backoff).min(BACKOFF_MAX);
             unknown = Some(failure);

@@ -46,6 +46,7 @@ struct ConversationLists {
 pub async fn start(call: &Call) -> ApiResult {
     let args = Start::parse(&call.args);
     let mut answer = account::connect(call, &args.connect).await?;
+
     let store = &call.context.store;
     let now_us = call.context.host.now_us();
     let user_rows = load::all_pages(|after| store.users(call.workspace(), after, READ_ROWS_MAX)).await?;
@@ -55,6 +56,7 @@ pub async fn start(call: &Call) -> ApiResult {
     let ConversationLists { channels, groups, ims, mpims } = lists(call, &args).await?;
     let dnd_status = dnd::status(call, call.user(), dnd::snoozed_until(call, call.user()).await?).await?;
     answer["self"]["prefs"] = prefs::all(call).await?;
+
     let all = [
         ("users", users),
         ("bots", bots),
@@ -82,6 +84,7 @@ async fn lists(call: &Call, args: &Start<'_>) -> Result<ConversationLists, Failu
     let members = store.memberships(call.workspace(), call.user(), ids).await?;
     let marks = store.marks(call.workspace(), call.user()).await?;
     let options = DetailOptions::read(args, marks.into_iter().collect())?;
+
     let conversation = all.into_iter().zip(members).filter_map(|((id, row), member)| {
         VisibleConversation::seen_by(call.me.actor(), member.is_some(), id, row)
     });
@@ -93,6 +96,7 @@ async fn lists(call: &Call, args: &Start<'_>) -> Result<ConversationLists, Failu
         Ok::<_, Failure>((conversation.row.kind(), shape))
     });
     let mut shapes = shapes.buffered(CONCURRENT_READS);
+
     let mut latest_bytes = 0;
     while let Some((kind, mut shape)) = shapes.try_next().await? {
         if let Some(latest @ Value::Object(_)) = shape.get("latest") {
@@ -142,6 +146,7 @@ impl DetailOptions {
         let store = &call.context.store;
         let mark = self.marks.get(&conversation.id);
         let mut inside = json::object(json!({ "last_read": ts::format(mark.map_or(0, |mark| mark.us)) }));
+
         if conversation.row.kind() != ConversationKind::Im {
             let members = store.members(&log, None, MEMBERS_MAX).await?.rows;
             let members: Vec<&str> = members.iter().map(|(user, _)| user.as_str()).collect();
@@ -150,11 +155,15 @@ impl DetailOptions {
         if self.unreads {
             inside.extend(unread::count_fields(call, &log, mark).await?);
         }
+
         if self.latest {
             let last = unread::latest_message(call, &log).await?;
-            let latest = last.as_ref().map(|row| match self.simple {
-                true => Value::from(ts::format(row.us)),
-                false => call.message_json(StoredJson::Verbatim, conversation.id.as_str(), row).into(),
+            let latest = last.as_ref().map(|row| {
+                if self.simple {
+                    Value::from(ts::format(row.us))
+                } else {
+                    call.message_json(StoredJson::Verbatim, conversation.id.as_str(), row).into()
+                }
             });
             inside.insert("latest".into(), latest.into());
         }

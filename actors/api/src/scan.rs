@@ -51,6 +51,7 @@ impl MessageScan {
                     conversation.filter(&wants).map(|conversation| (conversation, Micros::MAX, budget));
                 continue;
             };
+
             let limit = budget.min(READ_ROWS_MAX);
             let range = MessageRange { from_us: 0, to_us, newest_first: true, limit };
             let rows = call.context.store.message_page(&call.log(&conversation.id), 0, range).await?;

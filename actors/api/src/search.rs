@@ -104,6 +104,7 @@ async fn messages_of(call: &Call, args: &Messages<'_>, query: &Resolved) -> ApiR
     if wanted.start >= HITS_MAX {
         return Err(Failure::argument("page", "is beyond the first 10000 matches; narrow the query"));
     }
+
     let order = match args.sort.as_deref() {
         Some("score") => Order::Relevance,
         _ if is_ascending(&args.find) => Order::Oldest,
@@ -116,6 +117,7 @@ async fn messages_of(call: &Call, args: &Messages<'_>, query: &Resolved) -> ApiR
     };
     let found =
         Search::of(&call.context).find(&scope, &query.condition, order, wanted.end.min(HITS_MAX)).await?;
+
     let is_highlighted = args.highlight.get()?;
     let mut rest = wanted.start..found.hits.hits.len();
     let mut total = found.hits.total;
@@ -127,12 +129,13 @@ async fn messages_of(call: &Call, args: &Messages<'_>, query: &Resolved) -> ApiR
             total -= 1;
             continue;
         };
-        if let Some(Value::String(text)) = shape.get_mut("text").filter(|_| is_highlighted) {
+        if is_highlighted && let Some(Value::String(text)) = shape.get_mut("text") {
             *text = highlight(text, &query.condition);
         }
         matches.push(shape);
     }
     drop(shapes);
+
     let next = rest.next().map(NumberedPage::rest_token);
     let mut results = NumberedPage::of(&args.find.page, total)?.search_results(Vec::new());
     results["matches"] = matches.finish(call.stored_json());

@@ -62,11 +62,13 @@ async fn record_step(call: &Call, args: &Parent<'_>, step: ThreadStep, read: Tim
     let views = if step == ThreadStep::Read { call.context.views() } else { call.context.views().uncached() };
     let conversation = access::history_in(call, args.channel.get()?, views).await?;
     access::require_readable(call, &conversation)?;
+
     let thread_us = args.thread_ts.get(MISSING)?.ok_or_else(missing)?;
     let read_us = read.get(code::INVALID_TIMESTAMP)?.unwrap_or(thread_us);
     let read_us = read_state::limit_position(call, &conversation.id, read_us).await?;
     let parent = views.outline(&call.log(&conversation.id), thread_us).await?;
     let parent = parent.filter(|row| row.thread_us == 0).ok_or_else(missing)?;
+
     let log = call.log(&conversation.id);
     call.mark_applied();
     let record =
@@ -75,6 +77,7 @@ async fn record_step(call: &Call, args: &Parent<'_>, step: ThreadStep, read: Tim
     let channel = conversation.id.to_string();
     let about = Thread { channel, thread_us, step: step.into(), read_us, ..Thread::default() };
     let announce = ITEM_ERRORS.put(call, own, (THREAD.to_owned(), What::Thread(about)), PutCondition::Either);
+
     if step == ThreadStep::Read {
         // Both go to the user's log, so they can share an append.
         let (recorded, announced) = futures::future::join(record, announce).await;

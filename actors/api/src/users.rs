@@ -69,7 +69,7 @@ pub async fn list(call: &Call) -> ApiResult {
         Value::Object(user)
     };
     let members = listed.rows.iter().enumerate().map(shape).collect();
-    let last = listed.rows.last().filter(|_| listed.more).map(|(id, _)| page::token("user", id));
+    let last = if listed.more { listed.rows.last().map(|(id, _)| page::token("user", id)) } else { None };
     let now = call.context.host.now_us() / 1_000_000;
     Ok(call.listing("members", members, json!({ "cache_ts": now, "response_metadata": page::next(last) })))
 }

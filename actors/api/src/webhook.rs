@@ -98,6 +98,7 @@ async fn deliver(context: &Context, me: Identity, own: &str, mut args: Args) -> 
         }
         None => own.to_owned(),
     };
+
     args.insert("channel".into(), channel.into());
     if me.login.scopes.has(MATTERMOST_SCOPE) {
         Box::pin(mattermost::translate(&bot, &mut args)).await?;
@@ -105,6 +106,7 @@ async fn deliver(context: &Context, me: Identity, own: &str, mut args: Args) -> 
     // `chat.postMessage` cuts only `text`.
     let markdown_chars_max = chat::MARKDOWN_CHARS_MAX.min(context.config.text_chars_max);
     let args = chat::cut::argument(&args, "markdown_text", markdown_chars_max).unwrap_or(args);
+
     let call = Call::new(context, me, args);
     let posted = call.run_until_known("chat.postMessage", || Box::pin(chat::post_message(&call))).await;
     posted.map(drop).map_err(|failure| match failure.code.as_ref() {

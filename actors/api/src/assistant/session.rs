@@ -90,6 +90,7 @@ pub async fn set_status(call: &Call) -> ApiResult {
     let title = checked_title(&args.title)?;
     let mut look = look(call, &args.identity)?;
     let thread = named_thread(call, &args.place).await?;
+
     let mut sessions = Sessions::read(call, &thread).await?;
     if let Some(own) = sessions.by_bot.remove(call.user()) {
         if look == Look::default() {
@@ -104,6 +105,7 @@ pub async fn set_status(call: &Call) -> ApiResult {
             thread.put(call, Part::Title { title }).await?;
         }
     }
+
     if !put_session(call, &thread, status, look, 0).await? {
         let advice = format!("users cannot stop this agent; subscribe to {STOPPED_EVENT}");
         call.advise("missing_agent_session_stopped_event_subscription", advice);
@@ -145,6 +147,7 @@ pub async fn stop(call: &Call) -> ApiResult {
     let thread = named_thread(call, &args).await?;
     let mut sessions = streams::sessions(call, &thread).await?;
     sessions.extend(Sessions::read(call, &thread).await?.by_bot);
+
     for (bot, session) in sessions {
         if thread.has_lost(call, bot.as_str()).await? {
             if is_member(call, &thread, &bot).await? {
@@ -201,10 +204,12 @@ async fn call_as_bot(call: &Call, bot: &UserId) -> Result<Call, Failure> {
     let log = Context::user(call.workspace(), bot);
     let user = context.store.user(call.workspace(), bot).await?.unwrap_or_default();
     let has_access = !user.deactivated && !is_uninstalled(context, &log).await?;
-    let app = app_settings(context, &log).await?.filter(|_| has_access);
+    let scopes = match app_settings(context, &log).await? {
+        Some(app) if has_access => app.scopes,
+        _ => vec!["chat:write".to_owned()],
+    };
     let mut login = Login::of_bot(call.workspace(), bot, &user);
-    login.scopes =
-        Scopes::of(TokenKind::Bot, app.map_or_else(|| vec!["chat:write".to_owned()], |app| app.scopes));
+    login.scopes = Scopes::of(TokenKind::Bot, scopes);
     Ok(Call::new(context, auth::Identity { login, kind: TokenKind::Bot, user }, Args::default()))
 }
 

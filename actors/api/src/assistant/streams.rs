@@ -28,6 +28,7 @@ pub(super) async fn sessions(
     });
     // The newest stream of each sender is inserted last, and remains.
     let newest: BTreeMap<UserId, Micros> = open.await?.into_iter().flatten().rev().collect();
+
     let parent = call.context.store.message(&log, thread.us).await?;
     let is_deleted = parent.is_some_and(|row| row.kind() == MessageKind::Tombstone);
     let mut sessions = BTreeMap::new();

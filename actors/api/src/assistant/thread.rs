@@ -157,13 +157,18 @@ impl AgentThread {
         let prefix = format!("{}:", self.us);
         let items =
             call.context.store.items(&log, ItemKind::Preference, Some(prefix.clone()), PARTS_MAX).await?;
+
         let now = call.context.host.now_us() / 1_000_000;
         let mut parts = Vec::new();
         for (id, row) in items.rows {
+            if !id.starts_with(&prefix) {
+                continue;
+            }
             let user = row.updater.clone();
             let us = row.updated_us;
-            let value = value_of(row).filter(|_| id.starts_with(&prefix)).unwrap_or_default();
+            let value = value_of(row).unwrap_or_default();
             let Ok(mut part) = serde_json::from_str::<Part>(&value) else { continue };
+
             if let Part::Status { status, expires, .. } = &part
                 && (status.is_empty() || *expires <= now || self.has_reply(call, &user, us).await?)
             {

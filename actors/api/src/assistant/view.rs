@@ -43,9 +43,10 @@ pub(super) fn prompts_fit(prompts: &[Prompt]) -> bool {
 impl AgentView {
     /// Adds the view to a manifest.
     pub fn describe(&self, manifest: &mut serde_json::Value) {
-        let (key, description) = match self.is_assistant {
-            true => ("assistant_view", "assistant_description"),
-            false => ("agent_view", "agent_description"),
+        let (key, description) = if self.is_assistant {
+            ("assistant_view", "assistant_description")
+        } else {
+            ("agent_view", "agent_description")
         };
         manifest["features"][key] =
             json!({ description: self.description, "suggested_prompts": self.suggested_prompts });

@@ -199,6 +199,7 @@ impl Draft {
             no_media_previews: self.no_media_previews,
             ..before
         };
+
         let identity =
             [("username", &self.username), ("icon_emoji", &self.icon_emoji), ("icon_url", &self.icon_url)];
         let has_custom_identity = identity.iter().any(|(_, word)| !word.is_empty());
@@ -219,10 +220,13 @@ impl Draft {
 
     /// Derives a text from new blocks, unless the message has a text that its author wrote.
     fn fallback_text(&self, before: &Content, chars_max: usize) -> Option<String> {
+        if self.text.is_some() {
+            return None;
+        }
         let derive = |list: &str| Some(blocks::fallback_text(&serde_json::from_str(list).ok()?, chars_max));
-        let new = self.blocks.as_deref().filter(|_| self.text.is_none())?;
+        let new = self.blocks.as_deref()?;
         let is_derived = before.text.is_empty() || derive(&before.blocks).as_ref() == Some(&before.text);
-        derive(new).filter(|_| is_derived)
+        if is_derived { derive(new) } else { None }
     }
 }
 
@@ -251,6 +255,7 @@ pub(crate) async fn file_comment(
         call.advise("argument_ignored", "blocks is ignored when initial_comment is given".to_owned());
         return Ok((comment, String::new()));
     }
+
     warn_of_unknown_types(call, blocks, &BLOCKS);
     let limits = &call.context.config;
     let mut draft = Draft {

@@ -150,6 +150,7 @@ async fn look_up(call: &Call, known: &mut References) -> Result<(), Failure> {
     if known.values().all(Option::is_some) {
         return Ok(());
     }
+
     let snapshot = edge_cache::current(&call.context, call.workspace()).await?;
     for ((sigil, name), found) in known.iter_mut() {
         if *sigil == '@' && found.is_none() {
@@ -162,6 +163,7 @@ async fn look_up(call: &Call, known: &mut References) -> Result<(), Failure> {
             *found = Some(format!("<#{}|{name}>", seen.id));
         }
     }
+
     if known.iter().any(|((sigil, _), found)| *sigil == '@' && found.is_none()) {
         for (id, row) in usergroups::visible(call).await? {
             if let Some(What::Usergroup(Usergroup { handle, disabled_us: 0, .. })) = &row.what
@@ -181,6 +183,7 @@ fn split_segments(text: &str) -> Vec<TextSegment<'_>> {
     let mut plain = 0;
     let mut at = 0;
     let mut before = ' ';
+
     while let Some(next) = text[at..].chars().next() {
         let rest = &text[at..];
         let skipped = match next {
@@ -190,7 +193,9 @@ fn split_segments(text: &str) -> Vec<TextSegment<'_>> {
         };
         let found = if before.is_alphanumeric() || skipped.is_some() { None } else { reference(rest) };
         if let Some((piece, length)) = found {
-            pieces.extend((plain < at).then(|| TextSegment::Text(&text[plain..at])));
+            if plain < at {
+                pieces.push(TextSegment::Text(&text[plain..at]));
+            }
             pieces.push(piece);
             plain = at + length;
             at += length;
@@ -199,7 +204,10 @@ fn split_segments(text: &str) -> Vec<TextSegment<'_>> {
         }
         before = text[..at].chars().next_back().unwrap_or(' ');
     }
-    pieces.extend((plain < text.len()).then(|| TextSegment::Text(&text[plain..])));
+
+    if plain < text.len() {
+        pieces.push(TextSegment::Text(&text[plain..]));
+    }
     pieces
 }
 

@@ -71,10 +71,12 @@ pub async fn schedule(call: &Call) -> ApiResult {
     let post_at_us = post_time(call, *args.post_at)?;
     let thread_us = args.reply.thread_ts.get(code::INVALID_THREAD_TS)?.unwrap_or(0);
     let reply_broadcast = args.reply.reply_broadcast.get()?;
+
     let conversation = access::writable_conversation(call, args.channel.get()?).await?;
     access::check_post(call, &conversation, thread_us != 0 && !reply_broadcast, &content).await?;
     let channel = conversation.id;
     check_capacity(call, &channel, post_at_us, None).await?;
+
     // Open the author's conversation with themselves, which receives a notice if posting fails.
     create_conversation::open_direct(&call.context, &call.me.login, &[]).await?;
     let id = call.context.mint('Q');
@@ -84,6 +86,7 @@ pub async fn schedule(call: &Call) -> ApiResult {
     let scheduled =
         Scheduled { channel: channel.to_string(), post_at_us, content, thread_us, reply_broadcast };
     store(call, id.clone(), scheduled, PutCondition::Absent).await?;
+
     Ok(json::object(json!({
         "channel": channel.as_str(),
         "scheduled_message_id": id,
@@ -100,6 +103,7 @@ pub async fn update(call: &Call) -> ApiResult {
     let id = args.id.get()?.to_owned();
     let row = ITEM_ERRORS.get(call, &user_log(call), ItemKind::Scheduled, &id).await?;
     let Some(What::Scheduled(mut message)) = row.what else { return Err(Failure::named(UNKNOWN)) };
+
     let mut content = message.content.clone().unwrap_or_default();
     if args.parts.text.is_some() {
         content.blocks.clear();
@@ -108,6 +112,7 @@ pub async fn update(call: &Call) -> ApiResult {
     let conversation = access::writable_conversation(call, &message.channel).await?;
     access::check_post(call, &conversation, message.thread_us != 0 && !message.reply_broadcast, &content)
         .await?;
+
     match args.post_at.get(code::INVALID_TIME)? {
         None => {}
         // Timers follow the trusted time.
@@ -117,6 +122,7 @@ pub async fn update(call: &Call) -> ApiResult {
             check_capacity(call, &conversation.id, message.post_at_us, Some(&id)).await?;
         }
     }
+
     remove_unnamed(&mut content);
     let added =
         attach::referenced_by_edit(call, &conversation.id, message.content.as_ref(), &content).await?;

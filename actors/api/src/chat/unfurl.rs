@@ -52,6 +52,7 @@ pub async fn unfurl(call: &Call) -> ApiResult {
         None if prompt.is_some() => Object::new(),
         None => return Err(Failure::named(code::MISSING_UNFURLS)),
     };
+
     let cannot = || Failure::named(code::CANNOT_UNFURL_URL);
     let is_member = call.visible(channel.clone()).await?.ok_or_else(cannot)?.member;
     let row = call.context.store.message(&call.log(&channel), us).await?.ok_or_else(cannot)?;
@@ -59,6 +60,7 @@ pub async fn unfurl(call: &Call) -> ApiResult {
     let app = app_settings(&call.context, &Context::user(call.workspace(), call.user())).await?;
     let domains = app.unwrap_or_default().unfurl_domains;
     let announced = message_links_to(content, &domains);
+
     // Only a member may name part of the text. Any other caller could guess the words after a link from the result.
     let is_allowed = |link: &String| {
         announced.iter().any(|(url, _)| url == link)
@@ -67,6 +69,7 @@ pub async fn unfurl(call: &Call) -> ApiResult {
     if !unfurls.keys().all(is_allowed) || (announced.is_empty() && (prompt.is_some() || !is_member)) {
         return Err(cannot());
     }
+
     if !unfurls.is_empty() {
         let verb = Operation::Unfurl { target_us: us, attachments: attachments(call, unfurls)? };
         let command = Command { reach: Reach::Public, ..Command::by(call.user(), verb) };

@@ -97,6 +97,7 @@ pub(crate) async fn referenced_by_edit(
     if ids.is_empty() || is_browser_session(call).await? {
         return Ok(files);
     }
+
     let unshared_in = |old: &Content| {
         let mut ids = named_in(old);
         ids.retain(|id| old.files.iter().all(|file| file.id != id.as_str()));
@@ -143,6 +144,7 @@ pub(crate) async fn prepare(
     if wanted.is_empty() {
         return Ok(wanted);
     }
+
     check_write(call, channel, verb).await?;
     let mut files = Vec::new();
     for file in &wanted {
@@ -153,6 +155,7 @@ pub(crate) async fn prepare(
             None => return Err(Failure::argument("file_ids", &format!("cannot share {}: {why}", file.id))),
         }
     }
+
     if let Operation::Post { content, .. } | Operation::Edit { content, .. } = verb {
         content.files.extend_from_slice(&files);
     }

@@ -65,6 +65,7 @@ pub async fn submit(call: &Call, view: &Value, state: &mut Value, bot: &UserId) 
         if ids.len() as u64 > limit || start + ids.len() > FILES_MAX {
             return Err(refusal(code::TOO_MANY_FILES));
         }
+
         for id in ids {
             call.require_scope("files:read")?;
             let id = id.filter(|id| id.owner().as_ref() == Some(call.user()));
@@ -80,6 +81,8 @@ pub async fn submit(call: &Call, view: &Value, state: &mut Value, bot: &UserId) 
         }
         *input.files = accepted[start..].iter().map(|id| json!({ "id": id.as_str() })).collect();
     }
+
+    // Every input is checked first, so that the bot gets no file if one of them is invalid.
     for id in &accepted {
         access::grant(&call.context, &call.me.login, id, bot).await?;
     }

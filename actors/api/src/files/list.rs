@@ -143,6 +143,7 @@ async fn ids(
     if named || file_filter.user.as_ref() != Some(call.user()) {
         logs.extend(conversations(call, channel).await?.into_iter().map(|log| (log, ItemKind::SharedFile)));
     }
+
     let of_log = |(log, kind): (LogId, ItemKind)| async move {
         let mut ids = BTreeSet::new();
         let take = |id: String, row: ItemRow| {

@@ -117,6 +117,7 @@ async fn share(
     let to = destinations(call, channels).await?;
     let thread_us = thread(call, args, &to).await?;
     let reply_broadcast = args.reply_broadcast.get()? && thread_us != 0;
+
     let text = args.initial_comment.clone();
     if text.chars().count() > call.context.config.text_chars_max {
         return Err(Failure::named(code::MSG_TOO_LONG));
@@ -127,11 +128,13 @@ async fn share(
     for conversation in &to {
         access::check_post(call, conversation, thread_us != 0 && !reply_broadcast, &content).await?;
     }
+
     let mut files = Vec::with_capacity(named.len());
     for (id, title) in &named {
         files.push(Box::pin(complete(call, id, title.clone(), &to)).await?);
     }
     content.files = files.iter().map(pipeline::for_message).collect();
+
     // The pipeline may have changed these files since an earlier attempt posted them.
     let may_differ = files.iter().any(|file| file.scan != 0 || thumbs::is_image(file));
     for conversation in &to {
@@ -147,6 +150,7 @@ async fn share(
             Ok(done) => attach::finish(call, &conversation.id, done.us, &attached).await?,
         }
     }
+
     let mut shapes = Vec::with_capacity(named.len());
     for ((id, _), file) in named.iter().zip(&files) {
         pipeline::start(&call.context, store(call)?, call.workspace(), id, file).await?;
@@ -194,6 +198,7 @@ async fn complete(
     if id.owner().as_ref() != Some(call.user()) {
         return Err(not_found());
     }
+
     let channels: Vec<String> = to.iter().map(|conversation| conversation.id.to_string()).collect();
     let log = Context::user(call.workspace(), call.user());
     if let Some(row) = call.context.store.item(&log, ItemKind::File, id.as_str()).await? {
@@ -207,9 +212,11 @@ async fn complete(
             _ => Err(Failure::argument("files", "the upload was already completed for other conversations")),
         };
     }
-    let arrived = store.read_record(&names.arrival_record()).await?;
-    let arrived =
-        arrived.filter(|_| store.is_upload_open(id, call.context.host.now_us())).ok_or_else(not_found)?;
+
+    let arrived = store.read_record(&names.arrival_record()).await?.ok_or_else(not_found)?;
+    if !store.is_upload_open(id, call.context.host.now_us()) {
+        return Err(not_found());
+    }
     let mut file = pipeline::prepare(&call.context, store, call.workspace(), id, arrived).await?;
     file.title = title.map_or(file.title, |title| sanitize_name(&title));
     let stored = What::KeptFile(KeptFile { file: Some(file.clone()), channels, public: String::new() });

@@ -63,6 +63,7 @@ impl Fetcher {
                 self.decode(move || page::read(&bytes, &content_type, &url)).await?
             }
         };
+
         if let Some(link) = page.oembed.take()
             && let Ok(Download::Text { url, bytes, .. }) = self.download(&link, Wanted::Oembed).await
         {
@@ -71,6 +72,7 @@ impl Fetcher {
         if page.title.is_empty() {
             return Err("the page has no title".to_owned());
         }
+
         let mut image = None;
         for url in &page.images {
             if image.is_none()

@@ -33,7 +33,7 @@ pub(super) fn apply(mut page: Page, json: &[u8], url: &str) -> Page {
     page.title = first([text(&found.title), page.title, text(&found.author_name)], page::TITLE_CHARS_MAX);
     let author = Some(text(&found.author_name)).filter(|author| *author != page.title).unwrap_or_default();
     page.text = first([page.text, text(&found.description), author], page::TEXT_CHARS_MAX);
-    let photo = found.url.as_str().filter(|_| found.r#type == "photo");
+    let photo = if found.r#type == "photo" { found.url.as_str() } else { None };
     let image = [found.thumbnail_url.as_str(), photo].into_iter().flatten().find(|image| !image.is_empty());
     let image = image.and_then(|image| Url::parse(url).ok()?.join(image).ok());
     if let Some(image) = image.filter(|image| !page.images.contains(image)) {

@@ -77,6 +77,7 @@ fn tags(html: &str) -> BTreeMap<String, String> {
             tags.entry(name.to_ascii_lowercase()).or_insert(value);
         }
     };
+
     for token in Tokenizer::new_with_emitter(html, emitter).flatten() {
         match token {
             Token::StartTag(tag) => {
@@ -87,7 +88,9 @@ fn tags(html: &str) -> BTreeMap<String, String> {
                     b"base" => add(BASE, attribute("href")),
                     b"link" => {
                         let kind = attribute("type").unwrap_or_default().to_ascii_lowercase();
-                        add(OEMBED, attribute("href").filter(|_| OEMBED_TYPES.contains(&kind.trim())));
+                        if OEMBED_TYPES.contains(&kind.trim()) {
+                            add(OEMBED, attribute("href"));
+                        }
                     }
                     b"meta" => {
                         add("charset", attribute("charset"));

@@ -69,6 +69,7 @@ impl Present {
         if words.is_empty() || words.len() > WORDS_MAX {
             return None;
         }
+
         if let ["in", amount @ ..] = &words[..]
             && let Some((calendar, seconds)) = span(amount)
         {
@@ -77,6 +78,7 @@ impl Present {
             let start_us = if calendar.is_zero() { self.us } else { self.zone.instant(day) };
             return Some(self.exactly(start_us.checked_add(seconds.checked_mul(SECOND_US)?)?));
         }
+
         let halves = (0..=words.len()).map(|at| words.split_at(at));
         halves.flat_map(|(first, second)| [(first, second), (second, first)]).find_map(|(day, hour)| {
             let hour = if hour.is_empty() { time(9, 0, 0, 0) } else { clock(hour)? };
@@ -156,6 +158,7 @@ impl Present {
                 Reminder { weekdays, ..Reminder::default() },
             ))
         };
+
         match words {
             ["daily" | "everyday"] => weekly(&["day"]),
             ["every", days @ ..] if weekdays(days).is_some() => weekly(days),
@@ -164,8 +167,8 @@ impl Present {
                 let number = count(rest.first()?);
                 let (unit, start) = rest[usize::from(number.is_some())..].split_first()?;
                 let yearly = || {
-                    self.interval(1, "year", rest, hour)
-                        .filter(|_| rest.iter().any(|word| month(word).is_some()))
+                    let has_month = rest.iter().any(|word| month(word).is_some());
+                    if has_month { self.interval(1, "year", rest, hour) } else { None }
                 };
                 self.interval(number.unwrap_or(1), unit, start, hour).or_else(yearly)
             }
@@ -178,7 +181,7 @@ impl Present {
             _ => {
                 let days = words.strip_prefix(&["on"]).unwrap_or(words);
                 let is_plural = |day: &&str| day.ends_with("days") || matches!(*day, "weekends" | "and");
-                weekly(days).filter(|_| days.iter().all(is_plural))
+                if days.iter().all(is_plural) { weekly(days) } else { None }
             }
         }
     }
@@ -230,6 +233,7 @@ fn recurring(recurrence: &Value, start: Date) -> Option<(Date, Reminder)> {
             ("yearly", _) => ("year", EVERY_DAY),
             _ => return None,
         };
+
     let first = start.series(1.day()).take(7).find(|date| weekday_bit(*date) & weekdays != 0)?;
     let (every_days, every_months) = period(interval, unit)?;
     let rule = match (unit, interval) {

@@ -27,7 +27,10 @@ impl Present {
         let (text, time) = match (self.leading_time(sentence), self.trailing_time(sentence)) {
             _ if self.phrase(sentence).is_some() => return None,
             (Some((text, time)), trailing) if is_introduced(text) || trailing.is_none() => {
-                Some((text, time)).filter(|_| !self.continues_a_time(text))?
+                if self.continues_a_time(text) {
+                    return None;
+                }
+                (text, time)
             }
             (None, Some((text, time))) if !self.begins_a_time(text) => (text, time),
             _ => return None,

@@ -34,6 +34,7 @@ pub(super) fn span(words: &[&str]) -> Option<(Span, u64)> {
         rest = after.trim_start();
         Some(token).filter(|token| !token.is_empty())
     };
+
     while let Some(number) = next() {
         let number = count(number)
             .map(f64::from)
@@ -50,6 +51,7 @@ pub(super) fn span(words: &[&str]) -> Option<(Span, u64)> {
             _ => return None,
         }
     }
+
     let calendar = Span::new().try_months(months as i64).ok()?.try_days(days as i64).ok()?;
     let seconds = f64::round(seconds + f64::fract(days) * 86_400.0) as u64;
     (!words.is_empty() && f64::fract(months) == 0.0).then_some((calendar, seconds))
@@ -64,6 +66,7 @@ pub(super) fn clock(words: &[&str]) -> Option<Time> {
         "night" => Some(20),
         _ => None,
     };
+
     match words {
         ["this", part, rest @ ..]
         | [part, rest @ ..]

@@ -98,11 +98,10 @@ pub(super) async fn files_of(call: &Call, args: &Find<'_>, query: &Resolved) -> 
     results["matches"] = matches.finish(call.stored_json());
     if messages.is_partial || is_list_cut || (unchecked > 0 && !is_full) {
         results["partial"] = true.into();
-        let why = match messages.is_partial {
-            true => {
-                "The search index is behind or down, so only recent files were searched. Try again later."
-            }
-            false => "Some files may be missing from the results. Narrow the query, for example with in:.",
+        let why = if messages.is_partial {
+            "The search index is behind or down, so only recent files were searched. Try again later."
+        } else {
+            "Some files may be missing from the results. Narrow the query, for example with in:."
         };
         call.warn("partial_results", why.to_owned());
     }
@@ -134,6 +133,7 @@ impl<'a> FileSearch<'a> {
         }
         let log = Context::user(self.call.workspace(), self.call.user());
         let rows = list::read_items(self.call, &log, ItemKind::File).await?;
+
         let mut candidates = Vec::new();
         let is_cut = rows.len() >= list::LISTED_MAX;
         let is_searched =
@@ -144,6 +144,7 @@ impl<'a> FileSearch<'a> {
             else {
                 continue;
             };
+
             let document = self.document(&file, "");
             if !self.filters.iter().all(|filter| filter.matches(&document)) {
                 continue;
@@ -170,8 +171,13 @@ impl<'a> FileSearch<'a> {
             },
         };
         let text = text::of_file(&*context.store, self.call.workspace(), &file.id).await?;
-        let id = FileId::parse(&file.id).ok().filter(|_| self.has_all_words(&self.document(&file, &text)));
-        Ok(Checked { files: Vec::from_iter(id), text_bytes: text.len() })
+        let mut files = Vec::new();
+        if let Ok(id) = FileId::parse(&file.id)
+            && self.has_all_words(&self.document(&file, &text))
+        {
+            files.push(id);
+        }
+        Ok(Checked { files, text_bytes: text.len() })
     }
 
     async fn check_message(&self, hit: &Hit) -> Result<Checked, Failure> {
@@ -182,12 +188,14 @@ impl<'a> FileSearch<'a> {
         let (Some(message), Some(content)) = (Document::of_message(&hit.channel, &row), row.content) else {
             return Ok(checked);
         };
+
         for file in &content.files {
             // A file without an owner is a link from an archive.
             let Some(id) = FileId::parse(&file.id).ok().filter(|id| !file.deleted && id.owner().is_some())
             else {
                 continue;
             };
+
             // The index has found each required word. One that the message itself lacks is in its only file's text.
             let name = self.document(file, "");
             let mut is_match = self.excluded.is_empty()
@@ -199,7 +207,9 @@ impl<'a> FileSearch<'a> {
                 checked.text_bytes += text.len();
                 is_match = self.has_all_words(&self.document(file, &text));
             }
-            checked.files.extend(is_match.then_some(id));
+            if is_match {
+                checked.files.push(id);
+            }
         }
         Ok(checked)
     }
