@@ -148,6 +148,7 @@ impl OpenView {
             "thread_ts": ts::format(us),
             "context": context,
         });
+
         notify(
             call,
             &self.bot,

@@ -111,6 +111,7 @@ impl ActionContainer {
             (row.sender, row.thread_us, message)
         };
         let (bot, profile) = app_home::active_bot(call, &sender).await?;
+
         let channel = conversation.id.to_string();
         let mut fields = json::object(json!({
             "container": {

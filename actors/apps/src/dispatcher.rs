@@ -155,6 +155,7 @@ impl AppDispatcher {
                 }
                 self.dispatch();
             }
+
             let Self { session: tap, outbox, .. } = &mut self;
             let next_output = async {
                 match tap {
@@ -176,6 +177,7 @@ impl AppDispatcher {
                 }
             }
         }
+
         // From here on, a joining connection finds this dispatcher stopped and starts a new one.
         mailbox.close();
         if let Some(feed) = self.myself.upgrade() {
@@ -319,6 +321,7 @@ impl AppDispatcher {
             }
             self.filter = Some(filter);
         }
+
         let permit = self.gateway.try_admit()?.pinned();
         let cursor = |(channel, seq): (&ChannelId, u64)| Cursor { channel: channel.to_string(), seq };
         let hello =
@@ -327,6 +330,7 @@ impl AppDispatcher {
         let generation = actors_channel::home::client_generation(&self.context.router, self.generation);
         let hello = Hello { generation, knows_generation: true, ..hello };
         let hello = ClientFrame { id: 1, frame: Some(Ask::Hello(hello)) };
+
         let (socket, tap) = socket_pair(frame::encode_client(&hello, WireForm::Proto));
         let shard = permit.shard();
         let login = Some(self.login.clone());
@@ -369,6 +373,7 @@ impl AppDispatcher {
                 return self.schedule_resubscribe();
             }
         };
+
         match payload {
             Some(Say::Welcome(welcome)) => self.handle_welcome(welcome.following).await,
             Some(Say::Deliver(deliver)) => {
@@ -393,6 +398,7 @@ impl AppDispatcher {
         let following = following.into_iter();
         let following = following.filter_map(|at| Some((ChannelId::parse(&at.channel).ok()?, at.seq)));
         let following: Vec<_> = following.collect();
+
         let is_late = |channel: &ChannelId| channel.conversation().is_some() && !self.outbox.has_log(channel);
         if !is_new && following.iter().any(|(channel, _)| is_late(channel)) {
             // The bot joined a conversation after the list was read. Start that one at the join too, not at the tail.
@@ -409,6 +415,7 @@ impl AppDispatcher {
             }
             return self.schedule_resubscribe();
         }
+
         for (channel, seq) in following {
             self.outbox.set_position(channel, seq);
         }

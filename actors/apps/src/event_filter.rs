@@ -123,6 +123,7 @@ impl EventFilter {
         if self.is_uninstalled {
             return Ok(Vec::new());
         }
+
         let age = Duration::from_micros(self.context.router.clock().estimate_us().saturating_sub(event.us));
         if let Some(Body::Asked(asked)) = &event.body
             && asked.kind() != AskedKind::Home
@@ -134,6 +135,7 @@ impl EventFilter {
         if age > Duration::from_secs(self.context.config.app_catch_up_hours * 3600) {
             return Ok(Vec::new());
         }
+
         let events = match (channel, &event.body) {
             (ChannelId::Conversation(id), _) => self.conversation_events(id, event, previous).await?,
             (_, Some(Body::Asked(asked))) => Vec::from_iter(Box::pin(self.stored_event(asked, event)).await?),
@@ -149,6 +151,7 @@ impl EventFilter {
         if events.is_empty() {
             return Ok(Vec::new());
         }
+
         if event.us > self.app_read_us + SETTINGS_LAG_MAX_US {
             self.read_settings().await?;
         }
@@ -230,6 +233,7 @@ impl EventFilter {
         if events.is_empty() {
             return Ok(events);
         }
+
         let kind = user_events::kind_name(self.kind(id).await?);
         for slack_event in events.iter_mut().filter(|slack_event| slack_event["type"] == "message") {
             slack_event.insert("channel_type".into(), kind.into());
@@ -237,6 +241,7 @@ impl EventFilter {
         if kind == "group" {
             events.iter_mut().for_each(|slack_event| self.name_as_private(slack_event));
         }
+
         let previous = previous.or(event_context.previous);
         if let Some(change) = Change::of(id, event, previous.as_deref()) {
             let mention = if kind == "im" { None } else { self.app_mention(&change, &events[0]) };
@@ -245,6 +250,7 @@ impl EventFilter {
             }
             events.extend(self.metadata_event(&change).await?);
         }
+
         if kind == "im"
             && matches!(event.body, Some(Body::Posted(_)))
             && event.sender != self.login.user.as_str()
@@ -308,7 +314,9 @@ impl EventFilter {
     fn forget_stale_kind(&mut self, channel: &ChannelId, event: &Event) {
         let is_own_join =
             matches!(&event.body, Some(Body::Joined(joined)) if joined.user == self.login.user.as_str());
-        if let Some(id) = channel.conversation().filter(|_| is_own_join || privacy::is_change(event)) {
+        if (is_own_join || privacy::is_change(event))
+            && let Some(id) = channel.conversation()
+        {
             self.kinds.remove(id);
         } else if let Some(id) = privacy::channel_of(event) {
             self.kinds.entry(id).and_modify(|kind| *kind = ConversationKind::Private);
@@ -381,6 +389,7 @@ impl EventFilter {
             named = format!("{named}/{}/{}/{}", event.us, event.epoch, event.key);
         }
         let event_id = format!("Ev{}", &mint('E', xxhash_rust::xxh3::xxh3_64(named.as_bytes()))[1..]);
+
         let payload = json!({
             "token": "",
             "team_id": workspace.as_str(),
@@ -401,6 +410,7 @@ impl EventFilter {
             "is_ext_shared_channel": false,
             "event_context": event_id,
         });
+
         let id = envelope_id(workspace, &named);
         let answer_at = String::new();
         let url = String::new();

@@ -86,12 +86,14 @@ impl HttpDelivery {
         let url = &app.request_url;
         let mut backoff = BACKOFF;
         let failure_rate = Arc::new(Mutex::new(FailureRate::default()));
+
         while self.should_continue(log, stop) {
             if let Err(why) = self.verify(app).await {
                 tracing::info!(%bot, url, %why, "failed to verify an app's request URL; will retry");
                 self.pause(backoff.next_delay(), stop).await;
                 continue;
             }
+
             backoff = BACKOFF;
             self.serve(Lane::Events, app, dispatcher(), Some(&failure_rate), stop).await;
             if failure_rate.lock().is_hopeless() {
@@ -153,9 +155,10 @@ impl HttpDelivery {
         let letter =
             self.signed_request(app, &app.request_url, "application/json", body, RetryInfo::default());
         let reply = self.http_client.post(letter).await.map_err(|why| why.to_string())?;
-        match String::from_utf8_lossy(&reply.body).contains(&challenge) {
-            true => Ok(()),
-            false => Err(format!("the response (HTTP {}) does not contain the challenge", reply.status)),
+        if String::from_utf8_lossy(&reply.body).contains(&challenge) {
+            Ok(())
+        } else {
+            Err(format!("the response (HTTP {}) does not contain the challenge", reply.status))
         }
     }
 
@@ -177,6 +180,7 @@ impl HttpDelivery {
         {
             return self.context.host.sleep(BACKOFF_INITIAL).await;
         }
+
         let permits = Arc::new(Semaphore::new(CONCURRENT_REQUESTS_MAX));
         let (lost, mut is_lost) = mpsc::channel::<()>(1);
         while !failure_rate.is_some_and(|rate| rate.lock().is_hopeless()) {
@@ -196,6 +200,7 @@ impl HttpDelivery {
                     Some(ToAppConnection::Joined(_) | ToAppConnection::DeliverText(_)) => continue,
                 },
             };
+
             let Ok(permit) = permits.clone().acquire_owned().await else { break };
             let letter = self.envelope_request(app, &envelope, retry);
             let http_client = self.http_client.clone();
@@ -218,6 +223,7 @@ impl HttpDelivery {
                 drop(permit);
             });
         }
+
         wait_for_in_flight(&permits).await;
         let _ = feed.send(ToAppDispatcher::Unreachable(number)).await; // harmless if it has stopped
     }

@@ -33,6 +33,7 @@ pub async fn open(call: &Call) -> ApiResult {
     let conversation = call.visible(id).await?.ok_or_else(Failure::channel_not_found)?;
     let (bot, profile) =
         bot_in_conversation(call, &conversation).await?.ok_or_else(|| Failure::named(code::APP_NOT_FOUND))?;
+
     let tab = args.r#type.filter(|tab| tab == "messages").unwrap_or_else(|| "home".into());
     let mut event = json::object(json!({
         "type": "app_home_opened",
@@ -46,6 +47,7 @@ pub async fn open(call: &Call) -> ApiResult {
     let kind = AskedKind::Home.into();
     let payload = Value::Object(event).to_string();
     interaction::submit(call, &bot, Asked { kind, payload, ..Asked::default() }).await?;
+
     if tab == "messages"
         && conversation.row.kind() == ConversationKind::Im
         && let Some(view) = OpenView::of(call, &bot, &conversation.id, &context).await?

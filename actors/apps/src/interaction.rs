@@ -60,6 +60,7 @@ pub async fn command(call: &Call) -> ApiResult {
     let text = args.text;
     let conversation = access::channel(call, args.channel.get()?).await?;
     call.require_in(&conversation, InConversation::Attend)?;
+
     let item = call.context.item(&Context::workspace(call.workspace()), ItemKind::Command, &word).await?;
     let known = match item {
         Some(What::Command(known)) if known.callback_id.is_empty() => known,
@@ -67,6 +68,7 @@ pub async fn command(call: &Call) -> ApiResult {
     };
     let team = account::workspace(call).await?;
     let bot = active_bot(call, &known.bot).await?;
+
     let mut text = text.unwrap_or_default();
     let log = Context::user(call.workspace(), &bot.0);
     if !text.is_empty() && AppOptions::read(&call.context, &log).await?.escaped_commands.contains(&word) {
@@ -85,6 +87,7 @@ pub async fn command(call: &Call) -> ApiResult {
         "api_app_id": login::app_id(&bot.1),
         "is_enterprise_install": "false",
     });
+
     let kind = AskedKind::Command.into();
     let channel = conversation.id.to_string();
     let asked = Asked { kind, channel, payload: payload.to_string(), url: known.url, ..Asked::default() };
@@ -246,11 +249,13 @@ fn stored_envelope(
     if age > interaction_ttl(context) {
         return None;
     }
+
     let mut payload = Value::Object(form.fields(&asked.payload)?);
     // The message's fields are filled in later, so it cannot stay text.
     if let Some(message) = message_content::of(&mut payload) {
         *message = serde_json::from_str(&stored::to_text(message)).ok()?;
     }
+
     let path = response_path(&login.workspace, &login.user, event.seq, asked);
     // The other kinds get no response URL. The app responds in its acknowledgement.
     if matches!(asked.kind(), AskedKind::Command | AskedKind::Action) {

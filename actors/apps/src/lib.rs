@@ -143,6 +143,7 @@ impl AppDispatchers {
         if !is_home || !router.is_local(slot(login)) || gateway.is_draining() {
             return Err(RegistrationError::RetryLater);
         }
+
         let feed = self.get_or_start(gateway, login);
         let (answer, reply) = oneshot::channel();
         if feed
@@ -220,11 +221,14 @@ impl AppDispatchers {
         if posted().contains(&bot) {
             return true;
         }
+
         let Ok(row) = context.store.user(&bot.0, &bot.1).await else { return false };
         let Some(row) = row.filter(|row| row.bot) else { return true };
+        // A concurrent call may have started the delivery during the read.
         if !posted().insert(bot.clone()) {
             return true;
         }
+
         let login = Login::of_bot(&bot.0, &bot.1, &row);
         let post = events_http::HttpDelivery {
             context: context.clone(),

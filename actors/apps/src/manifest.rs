@@ -161,6 +161,7 @@ impl Manifest {
     pub fn plan(mut self) -> Result<AppPlan, String> {
         self.check_urls()?;
         self.check_keywords()?;
+
         let Features { bot_user, slash_commands: commands, shortcuts, unfurl_domains, .. } = self.features;
         let Subscriptions { request_url, bot_events: events } = self.settings.event_subscriptions;
         let Interactivity { request_url: interactivity_url, message_menu_options_url: options_url } =
@@ -168,6 +169,7 @@ impl Manifest {
         let of_commands = commands.iter().map(|command| &command.url);
         let posted = of_commands.chain([&request_url, &interactivity_url]).any(|url| !url.is_empty());
         let OauthConfig { scopes: NamedScopes { bot, user: user_scopes }, redirect_urls } = self.oauth_config;
+
         let lists = [&events, &bot, &user_scopes, &redirect_urls, &unfurl_domains].map(Vec::len);
         if lists.into_iter().chain([commands.len(), shortcuts.len()]).any(|length| length > LISTED_MAX) {
             return Err(format!(
@@ -186,6 +188,7 @@ impl Manifest {
                 wrong.name
             ));
         }
+
         let shown = [bot_user.display_name, self.display_information.name];
         let real_name = shown.iter().map(|name| name.trim()).find(|name| !name.is_empty());
         let real_name =
@@ -199,6 +202,7 @@ impl Manifest {
             named if named.is_empty() => BOT_SCOPES.iter().map(|scope| (*scope).to_owned()).collect(),
             named => named,
         };
+
         Ok(AppPlan {
             name,
             real_name,
@@ -243,7 +247,9 @@ impl Manifest {
         if let Some(url) = own.iter().map(|url| url.as_str()).chain(back).find(|url| !is_url(url)) {
             return Err(format!("invalid URL {url:?}: it must start with http:// or https://"));
         }
-        own.iter_mut().filter(|_| *socket_mode_enabled).for_each(|url| url.clear());
+        if *socket_mode_enabled {
+            own.iter_mut().for_each(|url| url.clear());
+        }
         // Cleared URLs are not parsed, so a Socket Mode app may leave placeholders in them.
         let used = own.into_iter().chain(&mut self.oauth_config.redirect_urls);
         for url in used.filter(|url| !url.is_empty()) {

@@ -142,6 +142,7 @@ impl OauthClient {
             // The workspace has the app from elsewhere, or has created it. A copy must not replace its settings.
             return Err(Refusal::Named(code::INVALID_CLIENT_ID));
         }
+
         let was_uninstalled = is_uninstalled(context, &log).await?;
         let definition = Definition::read(context, &self.workspace, &self.bot, self.app.clone()).await?;
         let is_for_links = |scope: &String| scope == LINKS_SCOPE;
@@ -174,6 +175,7 @@ impl OauthClient {
                 installation.put_with(context, workspace, &options).await?;
             }
         }
+
         if was_uninstalled {
             context.remove_item(&log, ItemKind::App, UNINSTALLED.to_owned()).await?;
         }

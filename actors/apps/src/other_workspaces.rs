@@ -88,6 +88,7 @@ impl OtherWorkspaces {
         let recorded =
             store.items(&Context::user(workspace, user), ItemKind::App, None, READ_ROWS_MAX).await?;
         let recorded = recorded.rows.iter().filter_map(|(id, _)| WorkspaceId::parse(id).ok());
+
         for other in recorded.filter(|other| other != workspace) {
             if registrations.contains_key(&other) {
                 continue;
@@ -98,6 +99,7 @@ impl OtherWorkspaces {
             if app_settings(gateway.context(), &Context::user(&other, user)).await?.is_none() {
                 continue;
             }
+
             let (acks, ack_receiver) = mpsc::channel(ACKS_MAX);
             let gateway = gateway.clone();
             let login = Login::of_bot(&other, user, &row);

@@ -190,11 +190,13 @@ impl Outbox {
             if envelope.is_interaction() {
                 self.interactions_seq = seq;
             }
+
             self.next += 1;
             self.by_id.insert(envelope.id.clone(), self.next);
             self.ready.insert(self.next);
             let log = self.logs.entry(channel.clone()).or_default();
             *log.open.entry(seq).or_default() += 1;
+
             let from = (channel.clone(), seq);
             let bytes = stored::to_bytes(&envelope.payload).len();
             self.pending_bytes += bytes;
@@ -300,9 +302,10 @@ impl Outbox {
     /// because the app could run them twice.
     fn retry_or_drop(&mut self, number: u64, now: Duration, why: &'static str) -> Option<Envelope> {
         let waiting = self.pending.get_mut(&number)?;
-        let delay =
-            RETRY_DELAYS.get(waiting.attempts as usize - 1).filter(|_| !waiting.envelope.is_interaction());
-        let Some(delay) = delay else { return self.take(number) };
+        if waiting.envelope.is_interaction() {
+            return self.take(number);
+        }
+        let Some(delay) = RETRY_DELAYS.get(waiting.attempts as usize - 1) else { return self.take(number) };
         waiting.assignment = None;
         waiting.last_failure = why;
         match *delay {

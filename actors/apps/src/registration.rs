@@ -77,6 +77,7 @@ impl ConnectionRegistration {
                 }
                 Err(RegistrationError::RetryLater) => {}
             }
+
             failures = if host.monotonic() - begun >= STABLE_AFTER { 0 } else { failures + 1 };
             tokio::select! {
                 () = self.sender.closed() => return,
@@ -109,6 +110,7 @@ impl ConnectionRegistration {
                 }
                 if is_last { Break(()) } else { Continue(true) }
             };
+
             tokio::select! {
                 biased;
                 ack = acks.recv() => match ack {

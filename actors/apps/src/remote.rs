@@ -96,6 +96,7 @@ impl RemoteConnections {
         let (cancel, mut cancelled) = oneshot::channel();
         let number = key.1;
         self.0.served.lock().insert((to.clone(), key.clone()), cancel);
+
         loop {
             let message = tokio::select! {
                 biased;
@@ -123,6 +124,7 @@ impl RemoteConnections {
             // If the link's queue is full, the envelope is redelivered after its acknowledgement timeout.
             let _ = self.notify(&to, &key, what);
         }
+
         self.0.served.lock().remove(&(to, key));
         let _ = feed.send(ToAppDispatcher::Leave(number)).await; // harmless if the dispatcher has stopped
     }

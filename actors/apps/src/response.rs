@@ -64,12 +64,14 @@ pub(super) async fn respond(
     else {
         return Err(expired());
     };
+
     let stored = interaction::find_interaction(context, &workspace, &bot, seq, secret).await?;
     let StoredInteraction { asked, age, .. } =
         stored.filter(|stored| stored.age <= RESPONSE_URL_TTL).ok_or_else(expired)?;
     let user = context.store.user(&workspace, &bot).await?.ok_or_else(expired)?;
     let issued_us = context.host.now_us().saturating_sub(age.as_micros() as u64);
     access::may_use_credential(&user, issued_us).map_err(|_| expired())?;
+
     match asked.kind() {
         AskedKind::View => return view::handle_response(context, &workspace, &bot, &asked, args).await,
         AskedKind::Options => {
@@ -78,6 +80,7 @@ pub(super) async fn respond(
         AskedKind::Shortcut => return Ok(()),
         _ => {}
     }
+
     let log = Context::user(&workspace, &bot);
     if !is_counted && asked.kind() == AskedKind::Command {
         put_marker(context, &log, handled_item_id(seq), PutCondition::Either).await?;
@@ -135,6 +138,7 @@ async fn post_response(
     if let Some(app) = app_settings(context, &Context::user(workspace, bot)).await? {
         login.scopes = Scopes::of(TokenKind::Bot, app.scopes);
     }
+
     let asker = UserId::parse(&asked.user).map_err(|_| Failure::named(code::USER_NOT_FOUND))?;
     let payload: Value = serde_json::from_str(&asked.payload).unwrap_or_default();
     let reply = Reply::parse(&args);
@@ -143,12 +147,14 @@ async fn post_response(
     let replaces =
         if reply.replace_original.is_given() { reply.replace_original.get()? } else { replaces_by_default };
     let to_all = reply.response_type.is_some_and(|kind| kind == "in_channel");
+
     args.insert("channel".into(), asked.channel.as_str().into());
     let button = &payload["container"];
     args.insert("ts".into(), button["message_ts"].clone());
     let mut call = Call::new(context, Identity { login, kind: TokenKind::Bot, user }, args);
     // A user invoked the app there, so it may respond even if its bot is not a member.
     call.reach = Reach::Anywhere;
+
     // Validate the new message first, so that an invalid one does not cost the original.
     let has_message = chat::has_message(&call).await?;
     if !has_message && !deletes {
@@ -164,6 +170,7 @@ async fn post_response(
         // Slash commands and shortcuts have no original message, so both flags are ignored.
         _ => {}
     }
+
     if !has_message {
         return Ok(());
     }

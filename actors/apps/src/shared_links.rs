@@ -48,6 +48,7 @@ pub(crate) fn event(
     if links.is_empty() || message.sender == bot.as_str() {
         return None;
     }
+
     let mut shared = object(json!({
         "type": "link_shared",
         "user": if message.sender.is_empty() { "USLACKBOT" } else { message.sender.as_str() },
@@ -106,9 +107,10 @@ pub fn announce<'a>(context: &'a Context, batch: &'a Batch) -> BoxFuture<'a, Res
         let floor_us = now_us.saturating_sub(context.config.app_catch_up_hours * 3_600_000_000);
         let mut versions: Vec<Version<'_>> = batch.events.iter().filter_map(version_with_url).collect();
         versions.retain(|version| version.message_us >= floor_us);
-        let Some(channel) = batch.log.channel.conversation().filter(|_| !versions.is_empty()) else {
+        if versions.is_empty() {
             return Ok(());
-        };
+        }
+        let Some(channel) = batch.log.channel.conversation() else { return Ok(()) };
         let row = context.store.conversation(&batch.log.workspace, channel).await?;
         if row.is_none_or(|row| row.kind() != ConversationKind::Public) {
             return Ok(());
@@ -136,6 +138,7 @@ async fn announce_to(
         if links.is_empty() || is_uninstalled(context, &log).await? {
             continue;
         }
+
         // The versions of a message share a key while their links are the same, so the app hears of those links once.
         let us = version.message_us;
         let hash = xxhash_rust::xxh3::xxh3_128(json!([channel.as_str(), us, links]).to_string().as_bytes());

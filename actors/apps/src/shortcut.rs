@@ -35,6 +35,7 @@ pub async fn list(call: &Call) -> ApiResult {
         let Some(What::Command(known)) = row.what else { continue };
         by_bot.entry(known.bot.clone()).or_default().push((id, known));
     }
+
     let mut commands = Vec::new();
     let mut shortcuts = Vec::new();
     for (bot, known) in by_bot {
@@ -53,6 +54,7 @@ pub async fn list(call: &Call) -> ApiResult {
             }));
         }
     }
+
     let agents = crate::agent::offered(call).await?;
     Ok(json::object(json!({ "commands": commands, "app_actions": shortcuts, "agents": agents })))
 }

@@ -77,6 +77,7 @@ pub async fn run<S: FrameSocket>(mut permit: SessionPermit, mut socket: S, login
     let host = permit.context().host.clone();
     let node = permit.node().to_owned();
     let moved = permit.watch_home(&login.workspace);
+
     let (line, mut mailbox) = mpsc::channel(FRAMES_MAX);
     let (acks, ack_receiver) = mpsc::channel(ACKS_MAX);
     let gateway = permit.gateway().clone();
@@ -90,6 +91,7 @@ pub async fn run<S: FrameSocket>(mut permit: SessionPermit, mut socket: S, login
         is_original_workspace: true,
     };
     host.spawn("app place", registration.run());
+
     let count = match host.timeout(HELLO_DELAY_MAX, mailbox.recv()).await {
         Ok(Some(ToAppConnection::Joined(count))) => count,
         Ok(Some(ToAppConnection::Disconnect(reason))) => {
@@ -105,6 +107,7 @@ pub async fn run<S: FrameSocket>(mut permit: SessionPermit, mut socket: S, login
         "debug_info": { "host": node, "build_number": 1, "approximate_connection_time": lasts.as_secs() },
         "connection_info": { "app_id": login.app_id },
     });
+
     let (others, ack_receiver) = mpsc::channel(ACKS_MAX);
     let workspace = login.workspace.clone();
     let to = line.clone();
@@ -121,10 +124,9 @@ pub async fn run<S: FrameSocket>(mut permit: SessionPermit, mut socket: S, login
         pings,
         close_deadline: until,
     };
-    let code = match line.write(&[frame::text(hello.to_string().as_bytes())]).await {
-        true => line.serve(mailbox, &moved).await,
-        false => None,
-    };
+
+    let is_open = line.write(&[frame::text(hello.to_string().as_bytes())]).await;
+    let code = if is_open { line.serve(mailbox, &moved).await } else { None };
     if let Some(code) = code {
         line.socket.close(code.number(), code.name()).await;
     }
@@ -146,15 +148,18 @@ impl<S: FrameSocket> SocketModeConnection<S> {
         let warned_before = WARNING_LEAD_TIME.min(lasts / 2);
         let mut refresh_timer = host.sleep(lasts - warned_before);
         let mut is_warned = false;
+
         loop {
             let reason = tokio::select! {
                 biased;
                 Some(message) = mailbox.recv() => match message {
                     ToAppConnection::Disconnect(reason) => reason,
-                    message => match self.deliver(message).await {
-                        true => continue,
-                        false => return None,
-                    },
+                    message => {
+                        if self.deliver(message).await {
+                            continue;
+                        }
+                        return None;
+                    }
                 },
                 () = &mut leaving, if self.close_deadline.is_none() => "refresh_requested",
                 () = moved.notified(), if self.close_deadline.is_none() => "refresh_requested",
@@ -186,6 +191,7 @@ impl<S: FrameSocket> SocketModeConnection<S> {
                     continue;
                 }
             };
+
             if reason != WARNING {
                 self.close_deadline.get_or_insert(host.monotonic() + DISCONNECT_GRACE);
                 tick = host.sleep(DISCONNECT_GRACE);

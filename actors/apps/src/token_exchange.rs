@@ -60,6 +60,7 @@ async fn issue_tokens(context: &Context, client: &OauthClient, allowed: Authoriz
         "team": { "id": workspace.as_str(), "name": team.name },
         "is_enterprise_install": false,
     }));
+
     if !grant.user_scopes.is_empty() {
         let scope = grant.user_scopes.join(",");
         let scopes = grant
@@ -70,6 +71,7 @@ async fn issue_tokens(context: &Context, client: &OauthClient, allowed: Authoriz
         let token = issue_token(context, &workspace, &user, TokenKind::User, scopes).await?;
         person = json!({ "id": user.as_str(), "scope": scope, "access_token": token, "token_type": "user" });
     }
+
     if !grant.scopes.is_empty() {
         let scope = grant.scopes.join(",");
         let token = issue_token(context, &workspace, &client.bot, TokenKind::Bot, grant.scopes).await?;
@@ -77,6 +79,7 @@ async fn issue_tokens(context: &Context, client: &OauthClient, allowed: Authoriz
             "access_token": token, "token_type": "bot", "scope": scope, "bot_user_id": client.bot.as_str(),
         })));
     }
+
     if let Ok(channel) = ConversationId::parse(&grant.channel) {
         let bot = (&client.bot, client.row.bot_id.as_str());
         let (url, _) = provision::create_webhook(context, &workspace, &channel, bot).await?;

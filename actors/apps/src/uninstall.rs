@@ -49,10 +49,14 @@ pub async fn uninstall(call: &Call) -> ApiResult {
     if !bool::from(client.app.client_secret.as_bytes().ct_eq(secret.as_bytes())) {
         return Err(Failure::named(code::BAD_CLIENT_SECRET));
     }
+
     let log = Context::user(workspace, &client.bot);
     let is_own_token = *call.user() == client.bot || call.has(&app_scope(&client.bot));
-    let app = app_settings(context, &log).await?.filter(|_| is_own_token);
-    let app = app.ok_or_else(|| Failure::named(code::CLIENT_ID_TOKEN_MISMATCH))?;
+    let app = match app_settings(context, &log).await? {
+        Some(app) if is_own_token => app,
+        _ => return Err(Failure::named(code::CLIENT_ID_TOKEN_MISMATCH)),
+    };
+
     put_item(context, &log, UNINSTALLED, What::App(App::default()), PutCondition::Absent).await?;
     call.mark_applied();
     // The commands in the original workspace are part of the app's definition. Elsewhere their names become free.
@@ -60,6 +64,7 @@ pub async fn uninstall(call: &Call) -> ApiResult {
         install::change(context, workspace, &client.bot, app, Vec::new()).await?;
     }
     leave_channels(context, workspace, &client.bot).await?;
+
     let own = &call.me.login.token_hash;
     if let Some(warning) = revoke_other_tokens(context, workspace, &client.bot, own).await? {
         call.warn("user_tokens_not_revoked", warning.to_owned());
@@ -140,6 +145,7 @@ async fn revoke_other_tokens(
             unattributed += usize::from(is_unattributed(&row));
         }
     }
+
     let warning = "user tokens that do not record their app were not revoked; see `waggle admin token list`";
     Ok((unattributed > 0).then_some(warning))
 }

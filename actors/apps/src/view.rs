@@ -192,10 +192,12 @@ pub(super) async fn handle_response(
     if payload["type"] != "view_submission" {
         return Ok(());
     }
+
     let sent = payload["view"]["id"].as_str().unwrap_or_default().to_owned();
     let user = user(&asked.user)?;
     let log = Context::user(workspace, &user);
     let Some(What::View(existing)) = context.item(&log, ItemKind::View, &sent).await? else { return Ok(()) };
+
     let own = Context::user(workspace, bot);
     let put = async |id: &str, view: View, when: PutCondition| {
         external_id::reserve(context, &own, id, &view).await?;
@@ -207,6 +209,7 @@ pub(super) async fn handle_response(
             Err(refusal) => Err(Failure::from(refusal)),
         }
     };
+
     match args.response_action.as_deref() {
         Some("errors") => {
             let errors = args.errors.map(Value::to_string).unwrap_or_default();
@@ -276,6 +279,7 @@ async fn store_view(
     let view = View { hash: hash(&view), ..view };
     let answer = json::object(json!({ "view": view_json(call, id, &view) }));
     let log = Context::user(call.workspace(), user);
+
     let mut replaced_us = 0;
     if let Some(known_hash) = known_hash
         && let Some(ItemRow { what: Some(What::View(stored)), updated_us, .. }) =
@@ -291,6 +295,7 @@ async fn store_view(
         }
         replaced_us = updated_us;
     }
+
     external_id::reserve(&call.context, &Context::user(call.workspace(), call.user()), id, &view).await?;
     if call.is_bot() {
         files::attach::share_view(&call.context, call.workspace(), call.user(), &view.body, user).await?;

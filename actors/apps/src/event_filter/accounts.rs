@@ -35,7 +35,9 @@ impl EventFilter {
                     copy.insert("type".into(), name.into());
                     copy
                 };
-                events.extend(self.names(PROFILE_CHANGED).then(|| renamed(PROFILE_CHANGED)));
+                if self.names(PROFILE_CHANGED) {
+                    events.push(renamed(PROFILE_CHANGED));
+                }
                 if self.names(STATUS_CHANGED) && self.changes_status(event.seq, changed).await? {
                     events.push(renamed(STATUS_CHANGED));
                 }
@@ -85,9 +87,10 @@ impl EventFilter {
         user: &str,
         event: &Event,
     ) -> Result<Option<Object>, StoreError> {
-        let Some(id) = UserId::parse(user).ok().filter(|_| self.names(TOKENS_REVOKED)) else {
+        if !self.names(TOKENS_REVOKED) {
             return Ok(None);
-        };
+        }
+        let Ok(id) = UserId::parse(user) else { return Ok(None) };
         let row = self.context.store.user(&self.login.workspace, &id).await?.unwrap_or_default();
         let mut tokens = self.issued_tokens().await?;
         tokens.retain(|token| token.user == user);

@@ -137,6 +137,7 @@ impl EventFilter {
             // Like its text, the payload of a deleted message is not sent again.
             (Some((old, kind)), None) => ("deleted", *old, Some(only_type(kind))),
         };
+
         let name = format!("message_metadata_{action}");
         if !self.names(&name) {
             return Ok(None);
@@ -146,6 +147,7 @@ impl EventFilter {
         if !before.iter().chain(&after).any(|(_, kind)| options.wants_metadata(&content.app_id, kind)) {
             return Ok(None);
         }
+
         let mut event = object(json!({
             "type": name,
             "app_id": content.app_id,

@@ -41,6 +41,7 @@ impl EventFilter {
         let log = Context::conversation(&self.login.workspace, &channel);
         let stored = self.context.store.log(&log, seq.saturating_sub(1), 1).await?.events.pop();
         let Some(title) = title_in(stored, thread_us) else { return Ok(None) };
+
         let mut event = object(json!({
             "type": "agent_session_title_changed",
             "channel": asked.channel,

@@ -56,6 +56,7 @@ impl Definition {
         scopes.retain(|scope| self.app.scopes.contains(scope));
         unfurl_domains.retain(|domain| self.app.unfurl_domains.contains(domain));
         let app = App { scopes, unfurl_domains, signing_secret, client_secret, ..self.app.clone() };
+
         let mut commands = Vec::new();
         let mut warnings = Vec::new();
         for (word, command) in &self.commands {
@@ -67,6 +68,7 @@ impl Definition {
                 commands.push((word.clone(), command.clone()));
             }
         }
+
         super::change(context, workspace, &self.bot, app, commands).await?;
         view::write(context, workspace, &self.bot, self.agent.clone()).await?;
         self.options.write(context, &Context::user(workspace, &self.bot)).await?;
@@ -105,6 +107,7 @@ pub async fn refresh_all(context: &Context, origin: &WorkspaceId, bot: &UserId, 
         }
         Ok(Some((others, Definition::read(context, origin, bot, app).await?)))
     };
+
     let failed = |place: &str, refusal: Refusal| {
         format!(
             "the app has changed here, but updating it in {place} failed: {refusal}; apply the manifest again"
@@ -115,6 +118,7 @@ pub async fn refresh_all(context: &Context, origin: &WorkspaceId, bot: &UserId, 
         Ok(None) => return Vec::new(),
         Err(refusal) => return vec![failed("other workspaces", refusal)],
     };
+
     let mut warnings = Vec::new();
     for workspace in others {
         match definition.refresh(context, &workspace).await {

@@ -62,6 +62,7 @@ pub fn describe(name: &str, app: &App, commands: impl Iterator<Item = (String, S
             }));
         }
     }
+
     json!({
         "display_information": { "name": name },
         "features": { "slash_commands": slash_commands, "shortcuts": shortcuts, "unfurl_domains": app.unfurl_domains },
