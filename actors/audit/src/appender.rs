@@ -73,6 +73,7 @@ impl Write {
             None => MessageRow { us, seq, bucket: bucket_of(seq), kind, ..MessageRow::default() },
             Some(row) => MessageRow { edited_us: us, ..row.clone() },
         };
+
         if self.erases {
             views.push(ViewWrite::Redact {
                 rows: row.body_seqs.iter().map(|seq| (bucket_of(*seq), *seq)).collect(),
@@ -82,6 +83,7 @@ impl Write {
             views.push(ViewWrite::MessageGone { bucket: row.bucket, us: row.us });
             return (Body::Deleted(Deleted { target_us: row.us, ..Deleted::default() }), row);
         }
+
         row.content.clone_from(&content);
         row.body_seqs.push(seq);
         views.push(ViewWrite::Message(row.clone()));
@@ -215,6 +217,7 @@ impl Appender {
         let bucket = (head.tail / BUCKET_ROWS) as u32;
         let room = BUCKET_ROWS - head.tail % BUCKET_ROWS;
         let first_us = self.host.now_us().max(head.last_us + 1);
+
         let mut events = Vec::new();
         let mut rows = Vec::new();
         let mut views = Vec::new();
@@ -226,6 +229,7 @@ impl Appender {
             events.push(Event { seq, us, epoch: head.epoch, key, body: Some(body), ..Event::default() });
             rows.push(row);
         }
+
         let append = Append {
             slot: Router::slot(&self.log),
             log: self.log.clone(),

@@ -60,7 +60,7 @@ pub fn remove_names(entry: &mut Value) {
     }
     let code = entry["error"].as_str().and_then(|error| error.strip_prefix("refused: "));
     let is_code = code.is_some_and(|code| code.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_'));
-    if let Some(fields) = entry.as_object_mut().filter(|_| !is_code) {
+    if !is_code && let Some(fields) = entry.as_object_mut() {
         fields.remove("error");
     }
 }
@@ -87,7 +87,7 @@ impl Subject<'_> {
 
     fn is_named_by(&self, entry: &Value) -> bool {
         let args = entry["args"].as_object().into_iter().flatten().filter(|(name, _)| *name != "workspace");
-        let list = entry["args"]["value"].as_str().filter(|_| lists_channels(&entry["args"]));
+        let list = if lists_channels(&entry["args"]) { entry["args"]["value"].as_str() } else { None };
         let listed = list.into_iter().flat_map(|list| list.split(',')).map(str::trim);
         let mut all = args.map(|(_, value)| value).chain([&entry["id"]]).flat_map(texts).chain(listed);
         let is_name = |text: &str| self.names.contains(text) || (self.is_name)(text);
@@ -157,6 +157,7 @@ pub async fn forget_matching<'a>(
     let mut subject = Subject { workspace: workspace.as_str(), id, workspace_names, names, is_name };
     let linking = [audit_log::log_id(), audit_log::about_workspace(workspace)];
     read_all(context, &linking, |_, _, entry| subject.learn(&entry)).await?;
+
     let by_name: BTreeSet<LogId> =
         subject.workspace_names.iter().map(|name| audit_log::about_name(name)).collect();
     let logs: Vec<LogId> = by_name.into_iter().chain(linking.clone()).collect();
@@ -176,6 +177,7 @@ pub async fn forget_matching<'a>(
         }
     })
     .await?;
+
     // The entry that links a name to the id is rewritten last, so that a repeated run still finds the others.
     rewrites.sort_by_key(|(log, row, _)| (linking.contains(log), Reverse(row.us)));
     for (log, row, text) in rewrites {

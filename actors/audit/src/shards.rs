@@ -28,7 +28,7 @@ pub fn shard_of(entry: &Value) -> Option<LogId> {
 /// Returns the shard of the workspace that a finished entry has created. It needs a copy of the entry, which is not
 /// listed, so that a deletion learns the workspace's first name.
 pub fn created_shard(entry: &Value) -> Option<LogId> {
-    about(&entry["id"]).filter(|_| creates_workspace(entry))
+    if creates_workspace(entry) { about(&entry["id"]) } else { None }
 }
 
 fn about(id: &Value) -> Option<LogId> {
@@ -58,7 +58,7 @@ pub async fn page(
         Some(next) if limit > 0 && next.us == rows[0].us => rows.partition_point(|row| row.us == next.us),
         Some(next) => rows.partition_point(|row| row.us > next.us),
     };
-    let next = rows[..end].last().filter(|_| end < rows.len()).map(|last| last.us);
+    let next = if end < rows.len() { rows[..end].last().map(|last| last.us) } else { None };
     let reads: Vec<_> = rows[..end].iter().map(|row| resolve(store, row)).collect();
     Ok((try_join_all(reads).await?, next))
 }
