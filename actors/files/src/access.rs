@@ -41,6 +41,7 @@ pub async fn find(
     let Some(owner) = id.owner() else { return Ok(None) };
     let metadata = stored_metadata(context, &login.workspace, id).await?;
     let Some(KeptFile { file: Some(file), channels, public }) = metadata else { return Ok(None) };
+
     let channels: Vec<_> = channels.iter().filter_map(|id| ConversationId::parse(id).ok()).collect();
     let mut shares = Vec::new();
     for channel in &channels {
@@ -55,6 +56,7 @@ pub async fn find(
             );
         }
     }
+
     let mut is_shared = !shares.is_empty();
     if !is_shared && owner != login.user {
         let log = Context::user(&login.workspace, &login.user);

@@ -45,10 +45,12 @@ pub(super) async fn find_holder(
 ) -> Result<Option<FileId>, Failure> {
     let contents = Contents { context, store, workspace };
     let listing = Table::Contents.rows(workspace, &file.sha256);
+
     for _ in 0..ATTEMPTS_MAX {
         let listed = contents.listed(&file.sha256).await?;
         let holder = listed.as_ref().unwrap_or(id);
         contents.add_reference(id, holder, &file.sha256).await?;
+
         if holder == id {
             let record = FileRecord { file: id.to_string(), ..FileRecord::default() };
             if listed.is_some() || listing.put(context, "", record, PutCondition::Absent).await? {
@@ -100,6 +102,7 @@ pub(super) async fn restore_references(
     let Ok(holder) = &FileId::parse(&file.stored_under) else { return Ok(()) };
     let holders = Table::Holders;
     let references = Table::References;
+
     // Each row is needed while the last file of its entry exists.
     for (table, of, to, user) in [
         (holders, id, holder, id),

@@ -47,6 +47,7 @@ pub async fn delete(
         Ok(()) | Err(Refusal::Named(_)) => {}
         Err(refusal) => return Err(refusal.into()),
     }
+
     // The file is removed after its shares, because only the file lists their conversations.
     unshare(context, workspace, id).await?;
     let verb = Operation::Drop { kind: ItemKind::File, id: id.to_string() };
@@ -55,6 +56,7 @@ pub async fn delete(
         None => Command::system("", verb),
     };
     let was_present = remove(context, log, command).await?;
+
     remove_remains(context, store, workspace, id).await?;
     store.blobs.remove(&names.deletion_record()).await?;
     Ok(was_present)

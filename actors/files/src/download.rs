@@ -56,12 +56,14 @@ impl Download {
         if !me.login.scopes.has(SCOPE) {
             return Err(Failure::scope(SCOPE, &me.login.scopes));
         }
+
         let not_found = || Failure::named(code::FILE_NOT_FOUND);
         let names = address.split('/').next().unwrap_or_default();
         let (workspace, id) = BlobNames::parse(names).ok_or_else(not_found)?;
         if workspace != me.login.workspace {
             return Err(not_found());
         }
+
         // An export is served only to a browser, because an app's token may have narrower scopes than its user.
         if token.starts_with(session_key::TOKEN_PREFIX)
             && address.split_once('/').is_some_and(|(_, rest)| rest.starts_with(archives::PATH_PART))
@@ -70,6 +72,7 @@ impl Download {
             let source = Source::Blob(store.clone(), job.blob());
             return Ok(Self::new(source, job.file_name(), "application/zip", job.status.bytes));
         }
+
         let found = access::find(context, &me.login, &id).await?.ok_or_else(not_found)?;
         let names = BlobNames::new(&workspace, &id);
         let file = found.file;
@@ -148,6 +151,7 @@ impl Download {
     pub async fn open_public(context: &Context, address: &str) -> Result<Self, Failure> {
         let not_found = || Failure::named(code::FILE_NOT_FOUND);
         let store = context.files.store().ok_or_else(not_found)?;
+
         if let Some(path) = address.strip_prefix(cdn::PATH_PREFIX) {
             return Box::pin(Self::open_signed(context, store, path)).await;
         }
@@ -166,13 +170,17 @@ impl Download {
             let opened = Self::new(source, format!("emoji.{format}"), &format!("image/{format}"), size);
             return Ok(Self { cache_seconds: Some(emoji::CACHE_SECONDS), ..opened });
         }
+
         let (names, secret) = address.split_once('/').ok_or_else(not_found)?;
         let (workspace, id) = BlobNames::parse(names).ok_or_else(not_found)?;
         let metadata = access::stored_metadata(context, &workspace, &id).await?.ok_or_else(not_found)?;
         let is_open =
             !metadata.public.is_empty() && bool::from(metadata.public.as_bytes().ct_eq(secret.as_bytes()));
         let is_open = is_open && access::may_be_public(context, &workspace, &id).await?;
-        let file = metadata.file.filter(|_| is_open).ok_or_else(not_found)?;
+        if !is_open {
+            return Err(not_found());
+        }
+        let file = metadata.file.ok_or_else(not_found)?;
         Self::of_file(store, BlobNames::new(&workspace, &id), file, None).await
     }
     /// Reads a byte range of the file.

@@ -66,7 +66,8 @@ fn inspect(bytes: Vec<u8>, is_avif: bool) -> (HeifImage, Orientation) {
     // Some encoders state the orientation only in EXIF. Browsers ignore that in AVIF, so its thumbnails do too.
     let headers = [b"MM\0*\0\0\0\x08", b"II*\0\x08\0\0\0"];
     let uses_exif = !is_turned && !is_avif && has("Exif");
-    let exif = headers.into_iter().filter(|_| uses_exif).filter_map(|header| find(&bytes, header)).min();
+    let exif =
+        if uses_exif { headers.into_iter().filter_map(|header| find(&bytes, header)).min() } else { None };
     let orientation = exif.and_then(|at| Orientation::from_exif_chunk(&bytes[at..]));
     (
         HeifImage { bytes: bytes.into(), is_avif, has_alpha, is_turned },

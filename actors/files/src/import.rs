@@ -110,6 +110,7 @@ pub async fn advance(
         Some(Transfer::Failed(why)) => return Ok(Progress::Skipped(why)),
         Some(Transfer::Receiving(_)) | None => {}
     }
+
     let log = Context::conversation(&link.workspace, &link.channel);
     let Some((shown, sender)) = link.message(context).await? else {
         return Ok(Progress::Skipped(code::MESSAGE_NOT_FOUND.into()));
@@ -125,6 +126,7 @@ pub async fn advance(
         Box::pin(link.attach(context, store, &id, kept)).await?;
         return Ok(if linked.is_some() { Progress::Attached } else { Progress::Known });
     }
+
     let Some(linked) = linked.cloned() else { return Ok(Progress::Known) };
     if was_deleted(context, &link.workspace, &link.id).await? {
         return Ok(Progress::Skipped("file_deleted".into()));
@@ -136,6 +138,7 @@ pub async fn advance(
         return Ok(Progress::Skipped(code::USER_ERASED.into()));
     }
     Box::pin(quota::check(context, &link.workspace, &owner, linked.size, None)).await?;
+
     if is_in_archive {
         let upload = Box::pin(link.begin(context, &owner, &linked)).await?;
         let is_added = Pipeline::of(store).transfers.add(link, Transfer::Receiving(Box::new(upload)));
@@ -168,8 +171,10 @@ pub async fn receive(
     let Some(Transfer::Receiving(mut upload)) = transfers.take(link, false) else {
         return Err(interrupted());
     };
-    let bytes = BASE64_STANDARD.decode(content).ok().filter(|_| upload.size() == offset);
-    let bytes = bytes.ok_or_else(interrupted)?;
+    if upload.size() != offset {
+        return Err(interrupted());
+    }
+    let bytes = BASE64_STANDARD.decode(content).map_err(|_| interrupted())?;
     if bytes.is_empty() {
         let (shown, _) = link.message(context).await?.unwrap_or_default();
         let linked = shown.into_iter().find(|file| file.id == link.id).ok_or_else(interrupted)?;
@@ -266,6 +271,7 @@ impl Link {
         let client = context.courier.get().ok_or_else(|| failed("the node is starting".into()))?;
         let response = context.host.timeout(STALL_TIMEOUT, client.download(&linked.url)).await;
         let mut remote = response.map_err(|_| stalled())?.map_err(|error| failed(error.to_string()))?;
+
         if remote.status != 200 {
             return Err(failed(format!("HTTP status {}", remote.status)));
         }
@@ -276,6 +282,7 @@ impl Link {
         {
             return Err(Failure::named(code::FILE_IS_PAGE));
         }
+
         let mut upload = Box::pin(self.begin(context, owner, linked)).await?;
         while let Some(piece) =
             context.host.timeout(STALL_TIMEOUT, remote.pieces.next()).await.map_err(|_| stalled())?

@@ -102,7 +102,10 @@ impl ContentHash {
 pub fn of_photo(workspace: &WorkspaceId, user: &UserId, row: &UserRow) -> Vec<String> {
     let own = format!("{}{workspace}/{user}/", photos::PATH_PREFIX);
     let is_own = row.profile.as_ref().is_some_and(|profile| profile.photo_url.contains(&own));
-    let Some(hash) = photos::hash(row).filter(|_| is_own) else { return Vec::new() };
+    if !is_own {
+        return Vec::new();
+    }
+    let Some(hash) = photos::hash(row) else { return Vec::new() };
     PHOTO_SIDES.iter().map(|side| format!("{}/{side}", photos::folder(workspace, user, hash))).collect()
 }
 

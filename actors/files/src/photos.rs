@@ -71,13 +71,17 @@ async fn from_upload(
     let bad_image = || Failure::named(code::BAD_IMAGE);
     let names = BlobNames::new(workspace, upload);
     let arrived = store.read_record(&names.arrival_record()).await?;
-    let Upload { bytes: blob, .. } =
-        arrived.filter(|_| upload.owner().as_ref() == Some(user)).ok_or_else(bad_image)?;
+    if upload.owner().as_ref() != Some(user) {
+        return Err(bad_image());
+    }
+    let Upload { bytes: blob, .. } = arrived.ok_or_else(bad_image)?;
+
     let reading = store.blobs.read(&blob, None).await?.ok_or_else(bad_image)?;
     if reading.size > UPLOAD_BYTES_MAX {
         return Err(Failure::named(code::TOO_LARGE));
     }
     Box::pin(super::scan::check_photo(context, store, &blob)).await?;
+
     let images = {
         let _worker = Pipeline::of(store).thumbnails.worker().await;
         let bytes = decoding::read(&context.host, reading, PATIENCE).await?.map_err(decoding::refusal)?;
@@ -89,6 +93,7 @@ async fn from_upload(
         decoding::run(&context.host, (bytes, Use::Copy), PATIENCE, work).await.map_err(decoding::refusal)?
     };
     let images = images.ok_or_else(bad_image)??;
+
     let digest = Sha256::new().chain_update(format!("{workspace}/{user}"));
     let digest = images.iter().fold(digest, |digest, (_, image)| digest.chain_update(image));
     let hash = hex::encode(&digest.finalize()[..HASH_BYTES]);
@@ -150,6 +155,7 @@ fn render(
     if side == 0 {
         return Err(Failure::argument("crop_w", "the square must lie within the image"));
     }
+
     let (x, y) = (crop.x.unwrap_or((width - side) / 2), crop.y.unwrap_or((height - side) / 2));
     let mut square = image.crop_imm(x, y, side, side);
     drop(image);

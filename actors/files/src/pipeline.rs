@@ -115,6 +115,7 @@ pub async fn prepare(
         }
         return Err(failure);
     }
+
     store.blobs.rename(&arrived.bytes, &names.original()).await?;
     file.url = upload::private_url(context, &names, &file.name);
     if options.deduplicate && !file.sha256.is_empty() {
@@ -127,6 +128,7 @@ pub async fn prepare(
             Err(error) => tracing::warn!(%id, %error, "cannot look for identical content; storing a copy"),
         }
     }
+
     match options.scanner {
         Some(_) => file.set_scan(FileScan::Pending),
         None => thumbs::add(context, store, &names, &mut file).await?,
@@ -220,6 +222,7 @@ fn submit(context: &Context, store: &FileStore, file: (WorkspaceId, FileId), ori
         }
         jobs.running.insert(file.clone(), false);
     }
+
     metrics::gauge!("waggle_file_jobs").increment(1.0);
     let host = &context.host;
     let context = Context { once: None, ..context.clone() };
@@ -253,7 +256,9 @@ async fn run(mut job: Job) {
             job.context.host.sleep(delay).await;
             continue;
         }
+
         let mut jobs = Pipeline::of(&job.store).jobs.lock();
+        // If the file was shared while the job ran, the job may have missed that share.
         if jobs.running.insert(file.clone(), false) == Some(true) {
             job.is_shared = true;
             continue;
@@ -263,6 +268,7 @@ async fn run(mut job: Job) {
             && jobs.running.len() < JOBS_MAX / 2
             && std::mem::take(&mut jobs.has_overflowed);
     };
+
     metrics::gauge!("waggle_file_jobs").decrement(1.0);
     if is_refill_due && let Err(error) = recover(&job.context, &job.store, Duration::ZERO).await {
         tracing::warn!(%error, "cannot read the waiting file jobs; will retry");

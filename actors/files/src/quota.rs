@@ -68,6 +68,8 @@ pub(super) async fn check(
     if (total, own) == (UNLIMITED, UNLIMITED) {
         return Ok(());
     }
+
+    // The lock is held until the bytes are reserved, so that two uploads on this node cannot take the same room.
     let mut counts = Counts::of(context, workspace).lock_owned().await;
     counts.refresh(context, workspace, owner, total != UNLIMITED).await?;
     // A repeated request must not count its file twice.
@@ -76,6 +78,7 @@ pub(super) async fn check(
     {
         return Ok(());
     }
+
     for (used, quota, whose, who) in [
         (counts.bytes(None), total, "the workspace's", "the server's operator"),
         (counts.bytes(Some(owner)), own, "your", "an administrator"),
@@ -89,6 +92,7 @@ pub(super) async fn check(
             return Err(Failure::named(EXCEEDED).with("message", message));
         }
     }
+
     if let Some(id) = upload {
         counts.admit(id, owner, bytes, context.host.monotonic());
     }

@@ -90,6 +90,7 @@ pub async fn sweep(context: &Context, store: &FileStore) -> Result<usize, SweepE
     let now_us = context.router.clock().trusted_us();
     let max_age_us = store.limits.upload_ms * 1000 * AGE_FACTOR;
     let mut swept = BTreeSet::new();
+
     for name in store.blobs.list(UPLOADS_FOLDER).await? {
         let Some((workspace, id)) = BlobNames::parse(name.split(['.', '#']).next().unwrap_or_default())
         else {
@@ -103,6 +104,7 @@ pub async fn sweep(context: &Context, store: &FileStore) -> Result<usize, SweepE
         if !standing.is_served() && !standing.is_elsewhere() {
             continue;
         }
+
         if !swept.contains(&id) && standing.is_served() {
             let began_us = deletion::began_us(context, &workspace, &id).await?;
             match (access::stored_metadata(context, &workspace, &id).await?, began_us) {
@@ -120,6 +122,7 @@ pub async fn sweep(context: &Context, store: &FileStore) -> Result<usize, SweepE
                 }
             }
         }
+
         swept.insert(id);
         store.blobs.remove(&format!("{UPLOADS_FOLDER}/{name}")).await?;
     }

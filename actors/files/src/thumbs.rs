@@ -139,6 +139,7 @@ fn generate(
     use Orientation::{Rotate90, Rotate90FlipH, Rotate270, Rotate270FlipH};
     let (mut image, stated) = decode(bytes)?;
     let orientation = orientation.unwrap_or(stated);
+
     let (width, height) = (image.width(), image.height());
     let shorter = width.min(height);
     if shorter > WORKING_SIDE {
@@ -147,6 +148,7 @@ fn generate(
     image.apply_orientation(orientation);
     let is_sideways = matches!(orientation, Rotate90 | Rotate270 | Rotate90FlipH | Rotate270FlipH);
     let (width, height) = if is_sideways { (height, width) } else { (width, height) };
+
     let format = match filetype {
         "png" => ImageFormat::Png,
         "gif" => ImageFormat::Gif,
@@ -159,6 +161,7 @@ fn generate(
         let (width, height) = fit(width, height, side);
         copies.push((side, encode(&image.thumbnail_exact(width, height), format)?));
     }
+
     let side = image.width().min(image.height());
     let middle = image.crop_imm((image.width() - side) / 2, (image.height() - side) / 2, side, side);
     drop(image);

@@ -270,6 +270,7 @@ impl FileUpload {
         if file.size < length {
             return Err(wrong_length(TOO_SHORT, &format!("has {} bytes and is shorter", file.size), length));
         }
+
         writing.finish().await?;
         let kind = file_type::detect(&file.name, &file.filetype, &head);
         let size = file.size;
@@ -280,6 +281,7 @@ impl FileUpload {
             file.snippet = size <= SNIPPET_BYTES_MAX;
             file.lines = lines + 1;
         }
+
         let upload = Upload { file: Some(file), bytes: bytes.clone(), ..Upload::default() };
         if !store.write_record(&names.arrival_record(), &upload).await? {
             store.blobs.remove(&bytes).await?;

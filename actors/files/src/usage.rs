@@ -127,6 +127,7 @@ impl Counts {
     ) -> Result<(), StoreError> {
         let logs: Vec<LogId> = users.iter().map(|user| Context::user(workspace, user)).collect();
         let heads = context.store.heads(logs).await?;
+
         let admitted: BTreeSet<String> = self.admitted.keys().cloned().collect();
         let mut reads = Vec::new();
         for (user, head) in users.into_iter().zip(heads) {
@@ -137,6 +138,7 @@ impl Counts {
                 reads.push(reader.advance(context, workspace, head));
             }
         }
+
         let mut reads = stream::iter(reads).buffered(READS_MAX);
         while let Some(reader) = reads.next().await {
             let Reader { user, count, seen, .. } = reader?;

@@ -51,10 +51,12 @@ impl BlobNames {
     }
     /// Names the blob that holds this file's content. It is another file's original if their bytes are identical.
     pub fn content(&self, file: &File) -> String {
-        match self.0.split_once('-').filter(|_| !file.stored_under.is_empty()) {
-            Some((workspace, _)) => format!("{FILES_FOLDER}/{workspace}-{}/whole", file.stored_under),
-            None => self.original(),
+        if !file.stored_under.is_empty()
+            && let Some((workspace, _)) = self.0.split_once('-')
+        {
+            return format!("{FILES_FOLDER}/{workspace}-{}/whole", file.stored_under);
         }
+        self.original()
     }
     /// Names the thumbnail with this side length in pixels.
     pub fn thumb(&self, side: u32) -> String {

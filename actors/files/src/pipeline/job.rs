@@ -52,6 +52,7 @@ impl Job {
         if self.context.router.home_standing(&self.workspace).await.map_err(Failure::from)?.is_elsewhere() {
             return self.remove_record().await;
         }
+
         let upload_us = self.store.limits.upload_ms.saturating_mul(1000 * sweep::AGE_FACTOR);
         let now_us = self.context.router.clock().trusted_us();
         self.is_shared |= self.id.created_us().saturating_add(upload_us) <= now_us;
@@ -61,6 +62,7 @@ impl Job {
             }
             Box::pin(self.examine(file)).await?;
         }
+
         match self.read().await? {
             Some((file, _)) if file.scan() == FileScan::Pending => return Ok(false),
             Some((file, channels)) => self.is_shared |= Box::pin(self.publish(&file, &channels)).await?,
@@ -69,6 +71,7 @@ impl Job {
         if !self.is_shared {
             return Ok(false);
         }
+
         // A deletion may have overtaken the thumbnails or the text.
         if self.read().await?.is_none() {
             content::release(&self.context, &self.store, &self.workspace, &self.id)
@@ -104,7 +107,9 @@ impl Job {
         if scan::check(&file).is_ok() && thumbs::is_image(&file) && file.thumbs.is_empty() {
             Box::pin(thumbs::add_for_job(&self.record(), &names, &mut file)).await?;
         }
-        if let Some(owner) = self.id.owner().filter(|_| file != stored) {
+        if file != stored
+            && let Some(owner) = self.id.owner()
+        {
             // The log takes only the metadata from the system, and keeps the file's conversations and public URL.
             let what = What::KeptFile(KeptFile { file: Some(file), ..KeptFile::default() });
             let verb = items::keep(self.id.as_str(), what, PutCondition::Present);
@@ -120,9 +125,10 @@ impl Job {
         let pipeline = Pipeline::of(&store);
         let options = store.options();
         loop {
-            let (pool, limit) = match self.is_slow {
-                false => (&pipeline.scans, options.scan_timeout),
-                true => (&pipeline.slow_scans, options.slow_scan_timeout),
+            let (pool, limit) = if self.is_slow {
+                (&pipeline.slow_scans, options.slow_scan_timeout)
+            } else {
+                (&pipeline.scans, options.scan_timeout)
             };
             let _worker = pool.worker().await;
             if self.read().await?.is_none_or(|(file, _)| file.scan() != FileScan::Pending) {

@@ -19,7 +19,8 @@ pub fn decode(bytes: &[u8], is_cut: bool) -> String {
         Some(encoding) => encoding.decode(bytes),
         None => decode_narrow(bytes, is_cut),
     };
-    let text = text.strip_suffix(char::REPLACEMENT_CHARACTER).filter(|_| is_cut).unwrap_or(&text);
+    let text =
+        if is_cut { text.strip_suffix(char::REPLACEMENT_CHARACTER).unwrap_or(&text) } else { text.as_str() };
     let text = text.trim_end_matches(['\0', '\u{1a}']).replace('\0', " ").replace('\u{feff}', "");
     let text = text.replace("\r\r\n", "\n").replace("\r\n", "\n");
     text.split(['\n', '\r']).map(as_printed).collect::<Vec<_>>().join("\n")
@@ -48,7 +49,8 @@ fn decode_narrow(bytes: &[u8], is_cut: bool) -> String {
     if bytes.is_ascii() && bytes.windows(3).any(|escape| escape == b"\x1b$B") {
         return ISO_2022_JP.decode(bytes).0.into_owned();
     }
-    let last = bytes.utf8_chunks().last().filter(|_| is_cut);
+
+    let last = if is_cut { bytes.utf8_chunks().last() } else { None };
     let whole = &bytes[..bytes.len() - last.map_or(0, |chunk| chunk.invalid().len())];
     let mut valid = 0;
     let mut invalid = 0;
@@ -64,6 +66,7 @@ fn decode_narrow(bytes: &[u8], is_cut: bool) -> String {
             .flat_map(|chunk| [chunk.valid().into(), stray(chunk.invalid())])
             .collect();
     }
+
     let encoding = declared(bytes).unwrap_or_else(|| guessed(bytes));
     // Several programs may have written to one file. In a multi-byte encoding, a line can be valid UTF-8 by chance.
     let line_text = |line| match std::str::from_utf8(line) {
