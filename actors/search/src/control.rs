@@ -52,9 +52,10 @@ impl Control {
         if failures.is_empty() {
             let is_shared =
                 |indexing: &Indexing| indexing.index.is_shared() && !indexing.index.is_forwarded();
-            failures = match self.search.indexing().is_some_and(is_shared) {
-                true => vec![self.step("clear").await],
-                false => self.on_all_nodes("clear").await,
+            failures = if self.search.indexing().is_some_and(is_shared) {
+                vec![self.step("clear").await]
+            } else {
+                self.on_all_nodes("clear").await
             };
             failures.retain(is_failed);
         }
@@ -98,6 +99,7 @@ impl Control {
             self.search.follow_language(workspace);
             return json!({ "node": self.me.as_str(), "state": "indexing" });
         }
+
         match step {
             "pause" => consumer.set_paused(true).await,
             "resume" => {
@@ -114,6 +116,7 @@ impl Control {
             }
             _ => {}
         }
+
         let messages = index.count().await;
         let status = consumer.status();
         let error = messages.clone().err().or(status.error);

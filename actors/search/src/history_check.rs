@@ -93,9 +93,12 @@ impl CheckedIndex {
     /// Empties the index if it has a wrong mark, and makes its writers fill it. Returns whether it was emptied. It
     /// pauses no node, because a crash would leave them paused.
     async fn rebuild(&self, control: &Control) -> bool {
-        let on_writers = async |step: &str| match self.inner.is_shared() {
-            true => control.on_all_nodes(step).await,
-            false => vec![control.step(step).await],
+        let on_writers = async |step: &str| {
+            if self.inner.is_shared() {
+                control.on_all_nodes(step).await
+            } else {
+                vec![control.step(step).await]
+            }
         };
         // A batch that began before the mark was spoilt could move a cursor after its documents are gone.
         let is_settled = on_writers("settle").await.iter().all(|status| status["state"] != "failed");

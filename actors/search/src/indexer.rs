@@ -58,6 +58,7 @@ impl Sink for Indexer {
             if batches.iter().any(|batch| batch.tail < batch.after) {
                 self.index.invalidate().await?;
             }
+
             let mut all = Vec::new();
             let mut words = 0;
             let mut cursors = Vec::new();
@@ -74,6 +75,7 @@ impl Sink for Indexer {
                     cursors.push((batch.log.clone(), batch.after, batch.tail));
                     continue;
                 }
+
                 let mut changes = changes(&*self.store, batch);
                 while let Some(change) = changes.next().await {
                     if let Err(error @ StoreError::Damaged(_)) = &change {
@@ -91,6 +93,7 @@ impl Sink for Indexer {
                 }
                 cursors.push((batch.log.clone(), batch.after, batch.end()));
             }
+
             self.index.apply(all, cursors).await.map(|()| damaged)
         }
         .boxed()
@@ -116,7 +119,7 @@ impl Indexer {
 fn deleted_conversation(batch: &Batch) -> Option<&ConversationId> {
     let deletes =
         |event: &Event| matches!(&event.body, Some(Body::Erased(step)) if step.closed || step.emptied);
-    batch.log.channel.conversation().filter(|_| batch.events.iter().any(deletes))
+    if batch.events.iter().any(deletes) { batch.log.channel.conversation() } else { None }
 }
 
 fn change(
@@ -146,6 +149,7 @@ pub(crate) fn changes<'a>(
     let (log, Some(channel)) = (&batch.log, batch.log.channel.conversation()) else {
         return stream::empty().boxed();
     };
+
     let mut sources = BTreeMap::new();
     for (at, event) in batch.events.iter().enumerate() {
         let seq = event.seq;
@@ -154,13 +158,16 @@ pub(crate) fn changes<'a>(
             Some(Body::Posted(posted)) => {
                 sources.insert(us, (seq, Source::Post(at)));
                 // The parent may have become a thread.
-                sources.extend((posted.thread_us != 0).then_some((posted.thread_us, (seq, Source::Store))));
+                if posted.thread_us != 0 {
+                    sources.insert(posted.thread_us, (seq, Source::Store));
+                }
             }
             Some(Body::Deleted(deleted)) => _ = sources.insert(deleted.target_us, (seq, Source::Deleted)),
             Some(body) => sources.extend(changed_message(body).map(|us| (us, (seq, Source::Store)))),
             None => {}
         }
     }
+
     let build = move |(us, (seq, source)): (Micros, (u64, Source))| async move {
         let document = match source {
             Source::Post(at) => row_of(&batch.events[at]).and_then(|row| Document::of_message(channel, &row)),
@@ -226,6 +233,7 @@ async fn documents(
         else {
             continue;
         };
+
         if !row.emoji.is_empty() {
             for reaction in store.reactions(log, row.us, row.us).await? {
                 document.tags.extend([tag::REACTION.to_owned(), tag::reaction(&reaction.name)]);
@@ -234,7 +242,9 @@ async fn documents(
         for text in actors_files::text::of_message(store, log, row).await? {
             document.add_text(&text);
         }
-        document.tags.extend(pins.contains(&row.us).then(|| tag::PIN.to_owned()));
+        if pins.contains(&row.us) {
+            document.tags.push(tag::PIN.to_owned());
+        }
         documents.push(document);
     }
     Ok(documents)
@@ -267,6 +277,7 @@ impl<'a> History<'a> {
         if self.is_finished() {
             return Ok(None);
         }
+
         let store = self.store;
         let log = &self.log;
         let mut all = Vec::new();
@@ -274,6 +285,7 @@ impl<'a> History<'a> {
             let pins = load::all_pages(|after| store.items(log, ItemKind::Pin, after, READ_ROWS_MAX)).await?;
             self.pins = Some(pins.iter().filter_map(|(id, _)| id.parse().ok()).collect());
         }
+
         let mut count = 0;
         let mut words = 0;
         while words < HELD_WORDS_MAX {
@@ -284,6 +296,7 @@ impl<'a> History<'a> {
                 count += 1;
                 continue;
             }
+
             let Some((parent_us, to_us)) = self.ranges.pop_if(|_| count < limit) else { break };
             let range =
                 MessageRange { from_us: 0, to_us, newest_first: true, limit: limit.min(READ_ROWS_MAX) };
@@ -298,6 +311,7 @@ impl<'a> History<'a> {
             }
             self.rows = rows.into();
         }
+
         self.rows_read += count;
         Ok(Some(all))
     }

@@ -121,6 +121,7 @@ fn term(token: &str, now_us: Micros, zone: &Zone, language: Language) -> Result<
     let (name, value) = token.split_once(':').filter(is_modifier).unwrap_or_default();
     let name = name.to_ascii_lowercase();
     let value = value.trim_matches('"').trim();
+
     let unsupported = |expected| QueryError::Modifier { term: token.to_owned(), expected };
     let tagged = |tag: &str| Term::Condition(Condition::tag(tag));
     Ok(Some(match (name.as_str(), value.to_lowercase().as_str()) {
@@ -174,6 +175,7 @@ fn span(text: &str, now_us: Micros) -> Option<Range<Micros>> {
             .filter(|span| span.start <= now_us)
             .or(calendar::month(year - 1, month));
     }
+
     match text {
         "today" => Some(today..today + DAY_US),
         "yesterday" => Some(today.checked_sub(DAY_US)?..today),

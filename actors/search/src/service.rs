@@ -121,6 +121,7 @@ impl Search {
         let mut to_scan: Vec<_> = scope.conversations.iter().cloned().collect();
         let generation = Generation::read(&*scope.context.store, scope.workspace).await?;
         let generation = generation.after_discards(scope.context.router.discards(scope.workspace).await?);
+
         if let Some((indexing, indexer)) = &self.0 {
             indexer.learn(scope.workspace, generation);
             let search = Box::pin(indexing.find(scope, generation, condition, order, limit));
@@ -138,6 +139,7 @@ impl Search {
                 }
             }
         }
+
         let is_partial = Box::pin(scan(scope, generation, &to_scan, condition, &mut unindexed)).await?;
         let source = if is_partial {
             "partial"
@@ -185,6 +187,7 @@ impl Indexing {
         let cursors = self.index.cursors(logs.clone()).await?;
         let cursors: Vec<u64> = cursors.into_iter().map(|cursor| generation.seq(cursor)).collect();
         let heads = store.heads(logs.clone()).await?;
+
         if cursors
             .iter()
             .zip(&heads)
@@ -194,6 +197,7 @@ impl Indexing {
             context.router.require_home(workspace).await?;
             self.index.invalidate().await?;
         }
+
         let mut plan = Plan::default();
         let mut budget = UNINDEXED_MAX;
         for (((id, log), cursor), head) in conversations.iter().zip(logs).zip(cursors).zip(heads) {
@@ -202,12 +206,14 @@ impl Indexing {
                 plan.indexed.push(id.clone());
                 continue;
             }
+
             backlog.add(&log, head.last_us);
             let Some(behind) = head.tail.checked_sub(cursor).filter(|behind| *behind <= budget) else {
                 plan.to_scan.push(id.clone());
                 continue;
             };
             budget -= behind;
+
             let mut changed = BTreeMap::new();
             let visit = |change: &Change| {
                 let found = change.document.as_ref().filter(|document| condition.matches_stemmed(document));
@@ -236,16 +242,20 @@ async fn scan(
     if conversations.is_empty() {
         return Ok(false);
     }
+
     let logs: Vec<LogId> =
         conversations.iter().map(|id| LogId::of_conversation(scope.workspace, id)).collect();
     let heads = scope.context.store.heads(logs.clone()).await?;
     let mut remaining = scope.context.config.search_scan_max;
     let mut is_partial = false;
+
     for (position, (log, head)) in logs.into_iter().zip(heads).enumerate() {
         // Divide the budget so that a long conversation does not starve the others.
         let budget = remaining.div_ceil(conversations.len() - position);
         let visit = |document: &Document| {
-            hits.extend(condition.matches_stemmed(document).then(|| Hit::from(document)))
+            if condition.matches_stemmed(document) {
+                hits.push(Hit::from(document));
+            }
         };
         let tail = head.unwrap_or_default().tail;
         let coverage = Scan::new(scope.context, log, generation).newest(tail, budget, visit).await?;

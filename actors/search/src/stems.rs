@@ -66,7 +66,9 @@ impl Stems {
             let at = cache.get_index_of(word).unwrap_or_else(|| {
                 cache.insert_full(word.into(), language.stem(word).map(|stem| tag(language, &stem))).0
             });
-            tags.extend(cache[at].is_some().then_some(at));
+            if cache[at].is_some() {
+                tags.push(at);
+            }
         }
         tags.sort_unstable();
         tags.dedup();

@@ -114,7 +114,10 @@ impl StemmingIndexer {
         workspace: &WorkspaceId,
         generation: Generation,
     ) -> Result<(), ConsumerError> {
-        let Some(tag) = generation.copy_tag().filter(|_| !self.index.is_forwarded()) else { return Ok(()) };
+        if self.index.is_forwarded() {
+            return Ok(());
+        }
+        let Some(tag) = generation.copy_tag() else { return Ok(()) };
         // The index keeps the count as the cursor of a conversation that does not exist.
         let name = ConversationId::parse("CDISCARDEDCOPIES").expect("the constant is a valid id");
         let key = LogId::new(workspace.clone(), name);

@@ -87,7 +87,9 @@ pub async fn resolve_in(
             _ => all.push(Box::pin(resolver.condition(term)).await?),
         }
     }
-    all.extend((!senders.is_empty()).then_some(Condition::Any(senders)));
+    if !senders.is_empty() {
+        all.push(Condition::Any(senders));
+    }
     let names_conversations = named.is_some();
     let conversations = named.unwrap_or_else(|| resolver.readable.keys().cloned().collect());
     for term in &query.excluded {
@@ -130,6 +132,7 @@ impl Resolver<'_> {
         let tags = |users: &[UserId], tag: fn(&str) -> String| {
             Condition::AnyTag(users.iter().map(|user| tag(user.as_str())).collect())
         };
+
         Ok(match term {
             Term::Condition(condition) => condition.clone(),
             Term::In(name) => in_any(&self.conversation(name).await?),
@@ -215,6 +218,7 @@ impl Resolver<'_> {
                 }
             }
         }
+
         let users = if is_channel { Vec::new() } else { self.users(name).await? };
         let with = |user: UserId| {
             id::direct(workspace, &Vec::from_iter(BTreeSet::from([user, self.login.user.clone()])))

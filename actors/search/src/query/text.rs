@@ -49,12 +49,14 @@ pub(super) fn condition(token: &str, language: Language) -> Option<Condition> {
     let mut words = Vec::new();
     let spellings = words::append(&token, &mut words);
     let (last, others) = words.split_last()?;
+
     let longer_number = || with_prefix(others, format!("{last}."));
     if let Some(start) = token.trim_end_matches('"').strip_suffix('*') {
         let is_open_number =
             start.ends_with('.') && last.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
         return Some(if is_open_number { longer_number() } else { with_prefix(others, last.clone()) });
     }
+
     let exact = Condition::Phrase(words.clone());
     if token.contains('"') {
         return Some(exact);

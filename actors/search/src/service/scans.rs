@@ -139,6 +139,7 @@ impl<'a> Scan<'a> {
             size += weight(change.document.as_ref());
             changes.insert(change.us, change.clone());
         }
+
         let store = &*self.context.store;
         let after = known.seqs.end;
         if after >= tail {
@@ -149,6 +150,7 @@ impl<'a> Scan<'a> {
         if batch.has_gap || batch.end() < tail {
             return Ok(false);
         }
+
         let mut new = indexer::changes(store, &batch);
         while let Some(mut change) = new.try_next().await? {
             change.document.iter_mut().for_each(|document| self.add_stems(document));
@@ -176,6 +178,7 @@ impl<'a> Scan<'a> {
             known.documents.iter().for_each(visit);
             return Ok(Coverage { rows: known.coverage.rows.min(rows), ..known.coverage });
         }
+
         let mut history = History::new(&*self.context.store, self.log.clone());
         let mut documents = Vec::new();
         let mut size = OVERHEAD;
@@ -186,9 +189,12 @@ impl<'a> Scan<'a> {
                 self.add_stems(&mut document);
                 visit(&document);
                 size += weight(Some(&document));
-                documents.extend((size <= ENTRY_SIZE_MAX).then_some(document));
+                if size <= ENTRY_SIZE_MAX {
+                    documents.push(document);
+                }
             }
         }
+
         let coverage = Coverage { rows: history.rows_read, is_whole: history.is_finished() };
         self.keep(Entry::Newest(Arc::new(Newest { tail, documents, coverage })), size);
         Ok(coverage)
