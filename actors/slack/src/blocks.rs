@@ -114,9 +114,8 @@ impl BlockValidator {
         }
         let is_present = |field: &FieldSchema| value.get(field.name).is_some_and(|value| !value.is_null());
         let mut either = fields.iter().filter(|field| field.requirement == Requirement::OneOf);
-        let neither = !either.clone().any(is_present);
-        let missing = either.next().filter(|_| neither).into_iter();
-        let missing = missing.chain(
+        let missing = if either.clone().any(is_present) { None } else { either.next() };
+        let missing = missing.into_iter().chain(
             fields.iter().filter(|field| field.requirement == Requirement::Required && !is_present(field)),
         );
         for FieldSchema { name, .. } in missing {

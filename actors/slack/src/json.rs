@@ -62,6 +62,7 @@ pub fn user(workspace: &WorkspaceId, id: &UserId, row: &UserRow, viewer: Viewer)
     if row.deactivated {
         return base;
     }
+
     let mut user = base;
     let zone = Zone::of(row);
     let name = time_zone::name_of(row);
@@ -98,6 +99,7 @@ pub fn profile(workspace: &WorkspaceId, row: &UserRow, viewer: Viewer) -> Object
             ..details
         };
     }
+
     let mut profile = object(json!({
         "real_name": real_name(row),
         "real_name_normalized": real_name(row),
@@ -116,6 +118,7 @@ pub fn profile(workspace: &WorkspaceId, row: &UserRow, viewer: Viewer) -> Object
         "fields": {},
         "team": workspace.as_str(),
     }));
+
     profile.extend(photo(&details.photo_url));
     if viewer.email && !row.email.is_empty() {
         profile.insert("email".into(), row.email.as_str().into());
@@ -193,6 +196,7 @@ pub fn usergroup(workspace: &WorkspaceId, id: &str, row: &ItemRow, group: &Userg
         "users": group.users,
         "user_count": group.users.len(),
     }));
+
     if !group.disabled_by.is_empty() {
         fields.insert("deleted_by".into(), group.disabled_by.as_str().into());
     }

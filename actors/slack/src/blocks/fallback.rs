@@ -36,9 +36,10 @@ pub fn text_blocks(mut text: &str, is_literal: bool) -> Value {
             }
             None => text.len(),
         };
-        let section = match is_literal {
-            true => json!({ "type": "plain_text", "text": unescaped(&text[..end]) }),
-            false => json!({ "type": "mrkdwn", "text": text[..end], "verbatim": true }),
+        let section = if is_literal {
+            json!({ "type": "plain_text", "text": unescaped(&text[..end]) })
+        } else {
+            json!({ "type": "mrkdwn", "text": text[..end], "verbatim": true })
         };
         blocks.push(
             json!({ "type": "section", "block_id": format!("text-{}", blocks.len()), "text": section }),

@@ -35,9 +35,8 @@ impl WideEncoding {
     /// Decodes text. An invalid unit becomes U+FFFD, and a byte order mark stays.
     pub fn decode(self, bytes: &[u8]) -> String {
         let append = |number: u32, byte: &u8| number << 8 | u32::from(*byte);
-        let units = bytes.chunks_exact(self.unit_bytes).map(|unit| match self.is_big_endian {
-            true => unit.iter().fold(0, append),
-            false => unit.iter().rfold(0, append),
+        let units = bytes.chunks_exact(self.unit_bytes).map(|unit| {
+            if self.is_big_endian { unit.iter().fold(0, append) } else { unit.iter().rfold(0, append) }
         });
         match self.unit_bytes {
             2 => String::from_utf16_lossy(&units.map(|unit| unit as u16).collect::<Vec<_>>()),

@@ -63,6 +63,7 @@ pub fn conversation(
         "context_team_id": workspace.as_str(),
         "priority": 0,
     }));
+
     match row.kind() {
         ConversationKind::Im => fields.extend(im(membership)),
         kind => fields.extend(channel(id, row, kind, membership)),

@@ -40,6 +40,7 @@ pub fn file(file: &File) -> Object {
     if file.deleted {
         return object(json!({ "id": file.id, "mode": "tombstone" }));
     }
+
     let id = FileId::parse(&file.id).ok();
     let created = match file.created_us {
         0 => id.as_ref().map_or(0, FileId::created_us) / 1_000_000,
@@ -52,6 +53,7 @@ pub fn file(file: &File) -> Object {
         // The file is hosted externally: its link was imported from an archive.
         _ => file.url.clone(),
     };
+
     let mut fields = object(json!({
         "id": file.id,
         "created": created,
@@ -78,6 +80,7 @@ pub fn file(file: &File) -> Object {
         "has_rich_preview": false,
         "file_access": "visible",
     }));
+
     fields.extend(thumbs(file));
     fields.extend(scan_status(file).map(|status| ("scan_status".to_owned(), Value::from(status))));
     if !file.alt_text.is_empty() {

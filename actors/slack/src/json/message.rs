@@ -25,7 +25,11 @@ pub fn message_as(form: StoredJson, workspace: &WorkspaceId, channel: &str, row:
     let mut fields = object(json!({ "type": "message", "ts": ts::format(row.us) }));
     let content = row.content.as_ref();
     let origin = content.and_then(|content| content.origin.as_ref());
-    let sender = origin.filter(|_| row.sender.is_empty()).map_or(&row.sender, |origin| &origin.user);
+    let sender = match origin {
+        Some(origin) if row.sender.is_empty() => &origin.user,
+        _ => &row.sender,
+    };
+
     match row.kind() {
         MessageKind::Tombstone => fields.extend(object(json!({
             "subtype": "tombstone", "user": SYSTEM_USER, "text": TOMBSTONE_TEXT, "hidden": true,
@@ -48,6 +52,7 @@ pub fn message_as(form: StoredJson, workspace: &WorkspaceId, channel: &str, row:
             }
         }
     }
+
     let client_msg_id = unread::unlabelled(&row.client_msg_id);
     if !client_msg_id.is_empty() {
         fields.insert("client_msg_id".into(), client_msg_id.into());
@@ -103,6 +108,7 @@ pub fn content_fields_as(form: StoredJson, content: Option<&Content>) -> Object 
             fields.insert(name.into(), value);
         }
     }
+
     for (name, text) in [("bot_id", &content.bot_id), ("app_id", &content.app_id)] {
         if !text.is_empty() {
             fields.insert(name.into(), text.as_str().into());
@@ -113,6 +119,7 @@ pub fn content_fields_as(form: StoredJson, content: Option<&Content>) -> Object 
         let is_upload = content.files.iter().any(|file| !file.referenced);
         fields.extend(object(json!({ "files": files, "upload": is_upload })));
     }
+
     if content.literal {
         fields.insert("mrkdwn".into(), false.into());
     }

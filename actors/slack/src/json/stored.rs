@@ -54,7 +54,10 @@ fn marker(text: String) -> Value {
 
 /// Returns the text that an object stands for, if it is a marker.
 fn marked_text(object: &Object) -> Option<&str> {
-    let text = object.get(MARKER).filter(|_| object.len() == 1)?.as_str()?;
+    if object.len() != 1 {
+        return None;
+    }
+    let text = object.get(MARKER)?.as_str()?;
     // A form's field can have any name, so the marker's origin is not certain.
     serde_json::from_str::<&RawValue>(text).is_ok().then_some(text)
 }
@@ -82,7 +85,9 @@ fn write(value: &Value, out: &mut Vec<u8>) {
         Value::Array(items) => {
             out.push(b'[');
             for (at, item) in items.iter().enumerate() {
-                out.extend((at > 0).then_some(b','));
+                if at > 0 {
+                    out.push(b',');
+                }
                 write(item, out);
             }
             out.push(b']');
@@ -92,9 +97,12 @@ fn write(value: &Value, out: &mut Vec<u8>) {
                 out.reserve(text.len() + TRAILER_BYTES);
                 return out.extend_from_slice(text.as_bytes());
             }
+
             out.push(b'{');
             for (at, (name, field)) in fields.iter().enumerate() {
-                out.extend((at > 0).then_some(b','));
+                if at > 0 {
+                    out.push(b',');
+                }
                 serde_json::to_writer(&mut *out, name).expect(INFALLIBLE);
                 out.push(b':');
                 write(field, out);

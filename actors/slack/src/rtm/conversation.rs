@@ -76,6 +76,7 @@ impl FrameBuilder<'_> {
         if posted.content.as_ref().is_some_and(|content| content.redacted) {
             return Vec::new();
         }
+
         let row = MessageRow {
             us: self.event.us,
             sender: self.event.sender.clone(),
@@ -86,11 +87,13 @@ impl FrameBuilder<'_> {
             client_msg_id: posted.client_msg_id.clone(),
             ..MessageRow::default()
         };
+
         let mut shown = self.with_channel(self.message_json(&row));
         let files: Vec<&File> = row.content.iter().flat_map(|content| &content.files).collect();
         if files.iter().any(|file| !file.referenced) {
             shown.entry("subtype").or_insert_with(|| "file_share".into());
         }
+
         let mut frames = Vec::with_capacity(2);
         if let Some(parent) = &self.event_context.parent {
             let root = self.message_json(parent);

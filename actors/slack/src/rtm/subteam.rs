@@ -15,6 +15,7 @@ pub fn membership_frames(login: &Login, event: &Event) -> Vec<Object> {
     let Some(What::Usergroup(group)) = kept.item.as_ref().and_then(|item| item.what.as_ref()) else {
         return Vec::new();
     };
+
     let before: BTreeSet<_> = kept.users_before.iter().collect();
     let now: BTreeSet<_> = group.users.iter().collect();
     let added: Vec<_> = now.difference(&before).collect();
@@ -22,6 +23,7 @@ pub fn membership_frames(login: &Login, event: &Event) -> Vec<Object> {
     if kept.before_us == 0 || (added.is_empty() && removed.is_empty()) {
         return Vec::new();
     }
+
     let changed = object(json!({
         "type": "subteam_members_changed",
         "subteam_id": kept.id,
@@ -34,6 +36,7 @@ pub fn membership_frames(login: &Login, event: &Event) -> Vec<Object> {
         "removed_users_count": removed.len(),
         "event_ts": ts::format(event.us),
     }));
+
     let mut frames = vec![changed];
     for (event_type, users) in [("subteam_self_added", &added), ("subteam_self_removed", &removed)] {
         if users.iter().any(|user| user.as_str() == login.user.as_str()) {
