@@ -5,7 +5,7 @@ import re
 import unittest
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
-PAGES = [TOP / "docs/internals" / name for name in ("adding-a-feature.md", "operator-commands.md")]
+PAGES = [TOP / "docs/internals" / name for name in ("adding-a-feature.md", "extending.md")]
 
 
 def without_layout(code: str) -> str:

@@ -28,7 +28,6 @@ PAGES = {
     "mysql": "docs/operating/mysql.md",
     "data": "docs/operating/data.md",
     "retention": "docs/administering/retention.md",
-    "three-zones": "docs/operating/three-zones.md",
     "upgrading": "docs/operating/upgrading.md",
 }
 # The languages of blocks that hold no shell commands.

@@ -191,7 +191,7 @@ class Restore(Guide):
 
 
 class Growth(Guide):
-    @runs("three-zones", "1. Prepare", "3. Move the data", "4. Start the cluster", "6. Drain a zone")
+    @runs("production", "Prepare", "Move the data", "Start the cluster", "Drain a zone")
     def test_one_node_grows_to_three_zones(
         self, prepare: list[str], move: list[str], start: list[str], drain: list[str]
     ) -> None:
