@@ -12,6 +12,8 @@ pub mod charm;
 mod compat;
 pub mod gray;
 pub mod host;
+#[doc(hidden)]
+pub mod invariant;
 pub mod jobs;
 pub mod membership;
 #[doc(hidden)]
@@ -45,6 +47,14 @@ extern crate self as cluster;
 /// A hash map for lookups on the path of every message. Its order depends only on the insertions and removals, so
 /// simulations repeat.
 pub type FastMap<K, V> = indexmap::IndexMap<K, V, foldhash::fast::RandomState>;
+
+#[cfg(planted)]
+use planted::is_any_enabled as has_injected_bug;
+
+#[cfg(not(planted))]
+fn has_injected_bug() -> bool {
+    false
+}
 
 /// Evaluates to whether the given injected bug is enabled. Without `--cfg planted` it is `false`, and the bug's name
 /// does not appear in the build.

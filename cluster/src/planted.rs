@@ -384,3 +384,8 @@ pub fn choose(bug: Option<Bug>) {
 pub fn is(bug: Bug) -> bool {
     CHOSEN.load(Ordering::Relaxed) == bug as u8 + 1
 }
+
+/// Returns whether any bug is enabled.
+pub(crate) fn is_any_enabled() -> bool {
+    CHOSEN.load(Ordering::Relaxed) != 0
+}

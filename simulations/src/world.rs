@@ -412,12 +412,17 @@ impl World {
     fn report(&self) -> Report {
         let state = self.state();
         let trace = self.trace();
+        let mut counters = state.counters.clone();
+        if cluster::invariant::failures() > 0 {
+            counters.insert("assertions.failed".into(), cluster::invariant::failures());
+        }
+
         Report {
             seed: self.seed(),
             hash: trace.hash(),
             events: trace.events(),
             elapsed: Duration::from_nanos(state.now),
-            counters: state.counters.clone(),
+            counters,
             points: state.points.clone(),
             gauges: self.0.metrics.all(),
             violation: state.violation.clone(),

@@ -69,6 +69,9 @@ impl ActiveChannel {
     /// Starts an append in its own task. The channel always receives an outcome. If the task panics or the actor has
     /// ended, the router watches the log for the orphaned append.
     pub(super) fn spawn_append(&self, mut append: Arc<Append>) {
+        let continues = append.events.iter().zip(1..).all(|(event, step)| event.seq == append.tail + step);
+        cluster::invariant!(continues, "a batch of {:?} does not continue seq {}", append.log, append.tail);
+
         let appender = self.args.appender.clone();
         let router = self.args.router.clone();
         let myself = self.myself.clone();

@@ -34,8 +34,8 @@ pub(super) fn forward_like_typing(
     reply.answer(Ok(CommandResult { seq, us, retried: false, event: None, message: None }));
 }
 
-/// Acknowledges, announces or delivers an event that is not durable yet, if the matching bug is enabled.
-pub(super) fn before_commit(args: &ChannelSetup, staged: &mut StagedEvent) {
+/// Acknowledges or announces an event that is not durable yet, or returns it for delivery, if that bug is enabled.
+pub(super) fn before_commit(args: &ChannelSetup, staged: &mut StagedEvent) -> Option<Arc<Delivery>> {
     if cluster::planted!(AckBeforeCommit) {
         let seq = staged.event.seq;
         let us = staged.event.us;
@@ -47,10 +47,8 @@ pub(super) fn before_commit(args: &ChannelSetup, staged: &mut StagedEvent) {
     if cluster::planted!(BeaconBeforeAppend) {
         args.subscribers.announce_tail(&args.id, staged.event.seq);
     }
-    if cluster::planted!(DeliverBeforeCommit) {
-        let early = Delivery::new(args.id.clone(), staged.event.clone(), staged.aside.clone());
-        args.subscribers.fan_out(&args.id, &[Arc::new(early)].into(), staged.event.seq);
-    }
+    let early = || Arc::new(Delivery::new(args.id.clone(), staged.event.clone(), staged.aside.clone()));
+    cluster::planted!(DeliverBeforeCommit).then(early)
 }
 
 /// Writes an edit's key into the cached post, if the bug is enabled.

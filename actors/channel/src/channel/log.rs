@@ -61,6 +61,10 @@ pub struct LogWriter {
     in_flight: Vec<StagedEvent>,
     /// Whether this owner has appended since it loaded the log.
     written: bool,
+    /// The time of the last durable event.
+    durable_us: Micros,
+    /// The highest epoch of this owner's batches.
+    sent_epoch: u64,
 }
 
 impl LogWriter {
@@ -82,6 +86,8 @@ impl LogWriter {
             staged: VecDeque::new(),
             in_flight: Vec::new(),
             written: false,
+            durable_us: head.last_us,
+            sent_epoch: 0,
         }
     }
     /// Returns the last durable seq.
@@ -180,7 +186,12 @@ impl LogWriter {
     }
     /// Queues a sequenced event for a later batch.
     pub fn stage(&mut self, staged: StagedEvent) {
-        assert_eq!(staged.event.seq, self.durable + 1 + (self.in_flight.len() + self.staged.len()) as u64);
+        let Event { seq, us, .. } = staged.event;
+        let next_seq = self.durable + 1 + (self.in_flight.len() + self.staged.len()) as u64;
+        let last_us = self.newest_pending().map(|last| last.event.us).unwrap_or(self.durable_us);
+        cluster::invariant!(seq == next_seq, "{:?} stages seq {seq} in place of {next_seq}", self.id);
+        cluster::invariant!(us > last_us, "the time of {:?} does not rise at seq {seq}", self.id);
+
         self.staged.push_back(staged);
     }
     /// Returns all pending events, in order.
@@ -220,9 +231,14 @@ impl LogWriter {
             self.in_flight.extend(self.staged.pop_front());
         }
 
+        let followed = self.followed_after_batch();
+        cluster::invariant!(self.epoch() >= self.sent_epoch, "the epoch of {:?} falls", self.id);
+        cluster::invariant!(followed >= self.stored_followed, "the follow-up cursor of {:?} falls", self.id);
+        self.sent_epoch = self.epoch();
+        self.stored_followed = followed;
+
         let mut views = std::mem::take(&mut self.in_flight[0].views);
         self.in_flight.iter_mut().for_each(|staged| views.append(&mut staged.views));
-        self.stored_followed = self.followed_after_batch();
         Some(Append {
             log: self.id.clone(),
             slot: self.slot,
@@ -251,6 +267,7 @@ impl LogWriter {
     pub fn mark_applied(&mut self) -> Vec<StagedEvent> {
         let done = std::mem::take(&mut self.in_flight);
         self.durable += done.len() as u64;
+        self.durable_us = done.last().map_or(self.durable_us, |last| last.event.us);
         self.written = true;
         done
     }

@@ -247,7 +247,9 @@ impl ActiveChannel {
                 self.args.router.timers().update_schedule(&self.args.id, row, self.args.host());
             }
         }
-        injected_bugs::before_commit(&self.args, staged);
+        if let Some(early) = injected_bugs::before_commit(&self.args, staged) {
+            self.deliver(&Arc::from([early.clone()]), early.event.seq);
+        }
         self.hold_or_release_marks();
     }
 
@@ -432,11 +434,21 @@ impl ActiveChannel {
     fn fan_out(&mut self, batch: DurableBatch, durable: u64) {
         let Some(hot) = &self.hot else { return };
         let events: Arc<[_]> = batch.events.into();
-        let bus = self.args.router.extensions().bus();
-        let copies = self.args.subscribers.fan_out_with(bus, &self.args.id, &events, durable);
+        let copies = self.deliver(&events, durable);
         record_fan_out(hot.aggregate.size(), copies, events.len());
         let appended = TraceSpan::for_events(&events, TraceStage::Durable, batch.durable_us, copies);
         self.args.router.trace_buffer().record(&self.args.id, batch.ordered.into_iter().chain(appended));
+    }
+
+    /// Hands events that end at `tail` to the subscribers. Returns the number of copies.
+    fn deliver(&self, events: &Arc<[Arc<Delivery>]>, tail: u64) -> usize {
+        let id = &self.args.id;
+        let durable = self.hot.as_ref().map_or(0, |hot| hot.log.durable());
+        let is_dense = events.iter().rev().zip(0..).all(|(delivery, back)| delivery.event.seq + back == tail);
+        cluster::invariant!(tail <= durable, "{id:?} delivers seq {tail}, but only seq {durable} is durable");
+        cluster::invariant!(is_dense, "{id:?} delivers a batch with a gap before seq {tail}");
+
+        self.args.subscribers.fan_out_with(self.args.router.extensions().bus(), id, events, tail)
     }
 
     /// Continues the work that has waited for the log to become durable up to `durable`.

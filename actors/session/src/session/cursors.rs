@@ -27,6 +27,18 @@ struct LogCursor {
     cursor: u64,
 }
 
+impl LogCursor {
+    /// Records that the client gets the event at `seq`.
+    fn advance(&mut self, seq: u64) {
+        let Self { channel, cursor, .. } = self;
+        cluster::invariant!(
+            cursor.checked_add(1) == Some(seq),
+            "seq {seq} of {channel} follows seq {cursor}"
+        );
+        *cursor = seq;
+    }
+}
+
 /// The action to take on a live event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LiveEventAction {
@@ -198,7 +210,7 @@ impl Cursors {
         let Some(follow) = self.get_mut(channel) else { return LiveEventAction::Drop };
         let passes = seq == follow.cursor.saturating_add(1) && caught_up;
         if passes || (cluster::planted!(LiveOvertakesReplay) && seq > follow.cursor) {
-            follow.cursor = seq;
+            follow.advance(seq);
             return LiveEventAction::Send;
         }
         if seq > follow.cursor {
@@ -233,7 +245,7 @@ impl Cursors {
     pub fn read(&mut self, channel: &ChannelId, seq: u64) -> bool {
         match self.get_mut(channel) {
             Some(follow) if seq == follow.cursor.saturating_add(1) => {
-                follow.cursor = seq;
+                follow.advance(seq);
                 true
             }
             _ => false,

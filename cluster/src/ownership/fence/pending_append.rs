@@ -135,6 +135,24 @@ impl PendingAppend {
     /// Returns the next step after a try. Every step ends the append except [`AppendStep::Resend`] and the three that
     /// need another store request (verify the claim, read the head, raise the epoch).
     pub fn settle(&mut self, outcome: TryOutcome, claim_status: ClaimStatus) -> AppendStep {
+        let step = self.next_step(outcome, claim_status);
+
+        let is_stored = match outcome {
+            TryOutcome::Applied | TryOutcome::Already => true,
+            TryOutcome::Refused(Some(head)) | TryOutcome::HeadRead(Some(head)) => {
+                head.batch == self.attempt.batch
+            }
+            _ => false,
+        };
+        let is_absent = matches!(outcome, TryOutcome::NotWritten) && !self.has_unknown_try;
+        crate::invariant!(
+            is_stored || step != AppendStep::Acknowledge,
+            "{outcome:?} is no proof of a commit"
+        );
+        crate::invariant!(is_absent || step != AppendStep::Refuse, "a refused batch may be in the store");
+        step
+    }
+    fn next_step(&mut self, outcome: TryOutcome, claim_status: ClaimStatus) -> AppendStep {
         match outcome {
             TryOutcome::Applied | TryOutcome::Already => AppendStep::Acknowledge,
             TryOutcome::Refused(Some(head)) | TryOutcome::HeadRead(Some(head)) => {

@@ -20,10 +20,33 @@ const NOT_REACHED: &str = "not reached";
 /// The seed to try first, for each bug that seed 1 does not expose.
 const KEPT_SEEDS: &str = include_str!("../../../bug-seeds.txt");
 
+/// The bugs that must also trip an assertion of the product.
+const ASSERTED: [InjectedBug; 7] = [
+    InjectedBug::DeliverBeforeCommit,
+    InjectedBug::RefusalTakenForSuccess,
+    InjectedBug::UnknownIsRefused,
+    InjectedBug::UnknownIsApplied,
+    InjectedBug::EpochFalls,
+    InjectedBug::TimeGoesBack,
+    InjectedBug::LiveOvertakesReplay,
+];
+
 /// A seed that exposed a bug, and the check that caught it.
 struct Detection {
     seed: u64,
     by: String,
+    /// Whether an assertion of the product failed too.
+    is_asserted: bool,
+}
+
+impl Detection {
+    fn new(ended: &pool::SeedResult, by: String) -> Self {
+        Self {
+            seed: ended.seed,
+            by,
+            is_asserted: ended.counts().any(|(name, _)| name == "assertions.failed"),
+        }
+    }
 }
 
 /// How to look for one bug.
@@ -48,7 +71,7 @@ impl Bugs {
         pool::run(0..trials.len() as u64, &start, &mut |ended| {
             let trial = &trials[detections.len()];
             let found = match ended.property() {
-                Some(by) => Some(Detection { seed: trial.kept_seed, by }),
+                Some(by) => Some(Detection::new(&ended, by)),
                 None => self.search(&trial.arguments)?,
             };
             trial.print(found.as_ref());
@@ -61,7 +84,7 @@ impl Bugs {
         if self.shrink {
             shrink_plans(&found)?;
         }
-        for (trial, Detection { seed, by }) in &found {
+        for (trial, Detection { seed, by, .. }) in &found {
             if *seed != trial.kept_seed && by != NOT_REACHED {
                 println!(
                     "to skip the search, put this line in simulations/bug-seeds.txt: {} {seed}",
@@ -69,9 +92,23 @@ impl Bugs {
                 );
             }
         }
+
+        let asserted =
+            Vec::from_iter(found.iter().filter(|(_, found)| found.is_asserted).map(|(trial, _)| trial.bug));
+        let names = Vec::from_iter(asserted.iter().map(|bug| bug.name()));
+        println!("these also trip an assertion: {}", names.join(", "));
+        let is_unasserted = |trial: &Trial| ASSERTED.contains(&trial.bug) && !asserted.contains(&trial.bug);
+        for trial in trials.iter().filter(|trial| is_unasserted(trial)) {
+            println!("{} must trip an assertion, and does not", trial.bug.name());
+        }
+
         let missed = trials.len() - found.len();
         println!("{} found, {missed} not found", found.len());
-        Ok(if missed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+        Ok(if missed == 0 && !trials.iter().any(is_unasserted) {
+            ExitCode::SUCCESS
+        } else {
+            ExitCode::FAILURE
+        })
     }
 
     fn trials(&self) -> anyhow::Result<Vec<Trial>> {
@@ -94,7 +131,7 @@ impl Bugs {
             let Some(by) = ended.property().or(never.map(|_| NOT_REACHED.to_owned())) else {
                 return Ok(ControlFlow::Continue(()));
             };
-            found = Some(Detection { seed: ended.seed, by });
+            found = Some(Detection::new(&ended, by));
             Ok(ControlFlow::Break(()))
         })?;
         Ok(found)
@@ -147,7 +184,7 @@ fn arguments(bug: InjectedBug) -> RunArgs {
 fn shrink_plans(found: &[(&Trial, Detection)]) -> anyhow::Result<()> {
     let mut fault_counts = Vec::new();
     let mut operation_counts = Vec::new();
-    for (trial, Detection { seed, by }) in found {
+    for (trial, Detection { seed, by, .. }) in found {
         if !trial.arguments.is_chaos() || by == NOT_REACHED {
             continue;
         }
