@@ -6,6 +6,15 @@
 /// Microseconds since the Unix epoch.
 pub type Micros = u64;
 
+/// One second.
+pub const SECOND_US: Micros = 1_000_000;
+/// One minute.
+pub const MINUTE_US: Micros = 60 * SECOND_US;
+/// One hour.
+pub const HOUR_US: Micros = 60 * MINUTE_US;
+/// One day.
+pub const DAY_US: Micros = 24 * HOUR_US;
+
 /// 2010-01-01T00:00:00Z in microseconds. The 64-bit ids start here, early enough for imported Slack history.
 pub const ID_EPOCH_US: Micros = 1_262_304_000_000_000;
 /// Number of low bits of an id that are derived from the channel.

@@ -2,6 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
+/// The default of [`Config::text_chars_max`].
+#[doc(hidden)]
+pub const DEFAULT_TEXT_CHARS_MAX: usize = 40_000;
+
 /// The limits and addresses that the actors need. Unknown keys are errors.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -201,7 +205,7 @@ impl Default for Config {
             trace_hops_max: 262_144,
             ticket_ms: 30_000,
             tickets_max: 100_000,
-            text_chars_max: 40_000,
+            text_chars_max: DEFAULT_TEXT_CHARS_MAX,
             json_bytes_max: 128 * 1024,
             search_scan_max: 50_000,
             message_edits_max: 1000,

@@ -24,6 +24,9 @@ pub const DESTINATION_PREFIX: &str = "import:";
 pub const DIRECT_DESTINATION_PREFIX: &str = "import:direct:";
 /// Extends an id in an administrator's archive that could be that of a direct conversation here.
 pub const RESERVED_ID_SUFFIX: &str = "K";
+/// Maximum number of files that an imported message keeps.
+#[doc(hidden)]
+pub const MESSAGE_FILES_MAX: usize = 100;
 
 /// Returns the id of the group conversation that holds the imported history of a direct conversation which was already
 /// open here.

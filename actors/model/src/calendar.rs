@@ -6,7 +6,7 @@ use proto::ts::Micros;
 use std::ops::{Range, RangeInclusive};
 
 /// Length of a day.
-pub const DAY_US: Micros = 86_400_000_000;
+pub const DAY_US: Micros = proto::ts::DAY_US;
 /// The years that a date may have.
 const YEARS: RangeInclusive<i16> = 1970..=9999;
 /// The Gregorian calendar repeats after this many years.

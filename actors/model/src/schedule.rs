@@ -159,11 +159,11 @@ pub fn weekday(day: u64) -> u64 {
 mod tests {
     use super::*;
     use actors_store::row_keys::earliest;
+    use proto::ts::HOUR_US;
     use proto::v1::{Scheduled, Snooze};
 
     /// Friday, 18 December 2026, 09:00 UTC.
     const FRIDAY: Micros = 1_797_584_400_000_000;
-    const HOUR_US: Micros = 3600 * 1_000_000;
 
     fn schedule_of(reasons: &[(&str, Micros)]) -> Schedule {
         let mut schedule = Schedule::default();

@@ -261,9 +261,9 @@ pub async fn snoozed_until(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proto::ts::HOUR_US;
     use serde_json::json;
 
-    const HOUR_US: Micros = 3600 * 1_000_000;
     const MIDNIGHT_US: Micros = 20_000 * 24 * HOUR_US;
 
     #[test]

@@ -14,12 +14,11 @@ use actors_store::LogId;
 use futures::future::BoxFuture;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
-use proto::ts::Micros;
+use proto::ts::{Micros, SECOND_US};
 use proto::v1::item_row::What;
 use proto::v1::{NotificationQueue, Presence, PushDevice, QueuedMessage, UserRow};
 use std::time::Duration;
 
-const SECOND_US: Micros = 1_000_000;
 /// Maximum wait for one of the node's concurrent attempts. With [`SEND_TIMEOUT`], it must fit into the lease.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(45);
 /// Maximum duration of the exchange with a mail server or push service.

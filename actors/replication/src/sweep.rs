@@ -10,6 +10,7 @@ use cluster::ownership::router::{Route, route};
 use cluster::ownership::slots::Slot;
 use futures::future::try_join_all;
 use parking_lot::Mutex;
+use proto::ts::MINUTE_US;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -19,7 +20,6 @@ const INTERVAL: Duration = Duration::from_secs(30);
 const OVERLAP_MINUTES: u64 = 3;
 /// Number of slots, and of logs, that are read at a time.
 const PAGE: usize = 64;
-const MINUTE_US: u64 = 60_000_000;
 
 pub(crate) struct Sweep {
     watermarks: Table,

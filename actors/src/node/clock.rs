@@ -15,7 +15,8 @@ use actors_channel::clock_guard::{ClockState, JUMP_MAX_US};
 use actors_channel::router::Router;
 use actors_model::calendar::{DAY_US, format_day};
 use cluster::ownership::slots::Slot;
-use record::{ClockRecord, MINUTE_US};
+use proto::ts::MINUTE_US;
+use record::ClockRecord;
 
 define_commands! {
     pub(crate) const COMMANDS for Node;

@@ -10,10 +10,9 @@ use actors_store::rollback::{Cause, Rollback};
 use actors_store::{LogId, StoreError};
 use cluster::jobs::{Job, JobError, Next, Work};
 use cluster::node::NodeId;
-use proto::ts::Micros;
+use proto::ts::{MINUTE_US, Micros};
 use std::time::Duration;
 
-const MINUTE_US: Micros = 60_000_000;
 /// Interval at which a node looks for the confirmation, to end the alert.
 const CONFIRMATION_INTERVAL: Duration = Duration::from_secs(60);
 

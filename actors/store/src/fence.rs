@@ -8,7 +8,7 @@ use crate::{
 };
 use prost::Message;
 use proto::id::ChannelId;
-use proto::ts::Micros;
+use proto::ts::{MINUTE_US, Micros};
 use proto::v1::{Content, Event, Head, event::Body};
 
 /// Retention of `active` rows, in minutes: 7 days. Each new row in a slot removes up to [`ACTIVE_PRUNED_MAX`] expired
@@ -94,7 +94,7 @@ pub fn first_us(append: &Append) -> Micros {
 
 /// Returns the minutes in which an append has events, in order.
 pub fn minutes(append: &Append) -> Vec<u64> {
-    let mut minutes: Vec<u64> = append.events.iter().map(|event| event.us / 60_000_000).collect();
+    let mut minutes: Vec<u64> = append.events.iter().map(|event| event.us / MINUTE_US).collect();
     minutes.dedup();
     minutes
 }

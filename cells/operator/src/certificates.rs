@@ -11,12 +11,11 @@ use cluster::node::{CellId, NodeId};
 use cluster::transport::link::roles::Roles;
 use cluster::transport::rpc::Rpc;
 use futures::future::join_all;
-use proto::ts::Micros;
+use proto::ts::{DAY_US, Micros};
 use std::{sync::Arc, time::Duration};
 
 /// A node that does not present its certificate within this time is skipped. Unreachable nodes are reported separately.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
-const DAY_US: Micros = 24 * 3600 * 1_000_000;
 
 /// Checks the certificates of this node and its peers.
 #[derive(Clone)]

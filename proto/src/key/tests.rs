@@ -1,9 +1,8 @@
 //! Tests of key formats and ages.
 
 use super::*;
+use crate::ts::DAY_US;
 use proptest::prelude::*;
-
-const DAY_US: Micros = 24 * 3600 * 1_000_000;
 
 fn v7(ms: u64) -> String {
     let tail = (7 << 76) | (2 << 62) | 0x2345;

@@ -14,8 +14,6 @@ use serde_json::Value;
 /// Maximum length of imported names and ids, and of URLs, in characters.
 const SHORT_CHARS_MAX: usize = 255;
 const URL_CHARS_MAX: usize = 2048;
-/// Maximum number of files in one message.
-pub(super) const FILES_MAX: usize = 100;
 /// Subtypes that a message keeps in a flag of its own.
 const FLAG_SUBTYPES: [&str; 3] = ["thread_broadcast", "me_message", "reminder_add"];
 
@@ -158,7 +156,7 @@ fn parse_content(message: &Value, config: &Config) -> Result<Content, &'static s
         ..Content::default()
     };
 
-    for shared in files(message).iter().take(FILES_MAX) {
+    for shared in files(message).iter().take(actors_model::archive::MESSAGE_FILES_MAX) {
         let mut shown = file(shared, posted_us);
         // Only Waggle's ids have an owner, and only its messages hold a file by naming it.
         shown.referenced = proto::id::FileId::parse(&shown.id).is_ok_and(|id| id.owner().is_some())

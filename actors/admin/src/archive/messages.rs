@@ -61,7 +61,7 @@ pub(super) async fn import_messages(
         match posted.and_then(|posted| without_erased(posted, message, erasure)) {
             Ok(mut posted) => {
                 Box::pin(remove_deleted_files(context, &workspace, &mut user_lookup, &mut posted)).await?;
-                let dropped = message::files(message).iter().skip(message::FILES_MAX);
+                let dropped = message::files(message).iter().skip(actors_model::archive::MESSAGE_FILES_MAX);
                 dropped.for_each(|_| counts.skip("attached files: too_many_files"));
                 pending.push(ImportedMessage { us, by, posted });
             }

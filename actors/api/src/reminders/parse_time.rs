@@ -8,11 +8,10 @@ use actors_model::schedule::recurrence::{INTERVAL_DAYS_MAX, recurs, weekday_bit}
 use actors_model::time_zone::Zone;
 use jiff::ToSpan;
 use jiff::civil::{Date, DateTime, Time, time};
-use proto::ts::Micros;
+use proto::ts::{Micros, SECOND_US};
 use proto::v1::Reminder;
 use serde_json::Value;
 
-const SECOND_US: Micros = 1_000_000;
 /// Numbers below this are seconds from now; others are Unix timestamps (Slack's rule).
 const SECONDS_AHEAD_MAX: u64 = 24 * 3600;
 /// How far ahead a reminder may be set: five years (Slack's limit).

@@ -10,7 +10,7 @@ use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 /// A bucket holds the tokens of this time.
-pub(super) const MINUTE_US: i64 = 60_000_000;
+pub(super) const MINUTE_US: i64 = proto::ts::MINUTE_US.cast_signed();
 /// A node reports once it has used the tokens of this time, so callers far below their limit cause no requests.
 const REPORT_US_MIN: i64 = 100_000;
 /// The interval at which full buckets are forgotten.

@@ -13,11 +13,11 @@ use bytes::Bytes;
 use proto::frame::WireForm;
 use proto::id::ChannelId;
 use proto::refusal::Refusal;
+use proto::ts::HOUR_US;
 use proto::v1::server_frame::Frame as Say;
 use proto::v1::{Cursor, SkipTo};
 use std::collections::{BTreeMap, BTreeSet};
 
-const HOUR_US: u64 = 3_600_000_000;
 /// How far a node's clock may be behind the one that has dated a rollback.
 const CLOCK_SKEW_US: u64 = 60_000_000;
 

@@ -6,7 +6,7 @@
 //! May lose: the last hour of trusted time, which then counts as downtime.
 //! Never does: record a rejected reading as trusted, or change the timestamps of events.
 
-use super::record::{ClockRecord, MINUTE_US};
+use super::record::ClockRecord;
 use super::{future_logs, state_issue};
 use crate::node::Node;
 use actors_channel::clock_guard::{ClockGuard, ClockState, JUMP_MAX_US};
@@ -16,6 +16,7 @@ use actors_store::{Store, StoreError};
 use cluster::host::Host;
 use cluster::jobs::{Job, JobError, Next, Work};
 use cluster::ownership::slots::Slot;
+use proto::ts::MINUTE_US;
 use proto::ts::Micros;
 use std::mem::discriminant;
 use std::sync::Arc;

@@ -1,13 +1,14 @@
 //! Finds the logs that were written under a clock that was ahead. Timestamps only increase, so such a log dates its new
 //! events in the future until the clock has caught up.
 
-use super::record::{ClockRecord, MINUTE_US};
+use super::record::ClockRecord;
 use actors_context::Context;
 use actors_model::calendar::format_day;
 use actors_store::system_logs::SystemLog;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError, audit_log};
 use cluster::jobs::JobError;
 use cluster::ownership::slots::Slot;
+use proto::ts::MINUTE_US;
 use proto::ts::Micros;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

@@ -5,12 +5,11 @@ use actors_channel::router::Router;
 use actors_store::{MessageRange, Store, StoreError, audit_log, event_ids, identity};
 use cluster::host::Host;
 use cluster::ownership::slots::Slot;
-use proto::ts::Micros;
+use proto::ts::{MINUTE_US, Micros};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub(super) const MINUTE_US: Micros = 60_000_000;
 /// A clock that restarts from a wrong value can show this much less than it did before.
 const RESTART_MARGIN_US: Micros = 60 * MINUTE_US;
 /// Number of entries that are read. A confirmation outlasts this many writes of nodes that had not seen it yet.

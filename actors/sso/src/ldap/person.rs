@@ -9,7 +9,7 @@ use actors_model::names::fold;
 use actors_model::workspace_log::profile;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use proto::ts::Micros;
+use proto::ts::{DAY_US, Micros};
 use proto::v1::UserRow;
 use std::collections::BTreeSet;
 
@@ -37,8 +37,6 @@ const ADDRESSES_MAX: usize = 100;
 const ACCOUNT_DISABLED: i64 = 2;
 /// The time from 1601, at which Active Directory's times start, to 1970.
 const WINDOWS_EPOCH_US: u64 = 11_644_473_600_000_000;
-/// The unit of `shadowExpire`, which counts from 1970.
-const DAY_US: u64 = 86_400_000_000;
 /// The value of `pwdAccountLockedTime` with which an administrator locks an account. Wrong passwords set other values.
 const LOCKED_FOR_GOOD: &str = "000001010000Z";
 

@@ -17,6 +17,7 @@ use actors_store::{ACTIVE_ROWS_MAX, ListPage, LogId, StoreFuture};
 use cluster::ownership::claims::{self, SLOTS_PER_PARTITION};
 use cluster::ownership::slots::Slot;
 use futures::FutureExt;
+use proto::ts::MINUTE_US;
 use proto::v1::{ActiveRow, Head};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +28,6 @@ const FIRST_PAGE_ROWS: usize = 64;
 /// The number of rows per minute and claim that a slot's own partition takes. A quiet slot is thus read in one query.
 const OWN_ROWS_MAX: usize = 8;
 const HOUR_MINUTES: u64 = 60;
-pub const MINUTE_US: u64 = 60_000_000;
 
 /// What this process has recorded for a slot's newest minute under one claim.
 #[derive(Default)]

@@ -3,7 +3,6 @@
 //! Each step first swaps in a vacant head at a higher position, and stamps its writes with that. A write that arrives
 //! late therefore changes nothing that a later step has written or deleted.
 
-use super::active::MINUTE_US;
 use super::export::{Purpose, view_partitions};
 use super::indexes::due_entry;
 use super::records::{Creations, LogHead, Progress};
@@ -19,6 +18,7 @@ use actors_store::row_keys::{bucket_of, home_slot};
 use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError, ViewWrite};
 use futures::FutureExt;
 use proto::id::{ChannelId, ConversationId, WorkspaceId};
+use proto::ts::MINUTE_US;
 use proto::ts::Micros;
 use proto::v1::{ActiveRow, DueRow, Head, ReplyOfRow};
 use std::collections::BTreeSet;

@@ -3,10 +3,8 @@
 use actors_store::{Append, fence};
 use cluster::ownership::slots::Slot;
 use parking_lot::Mutex;
-use proto::ts::Micros;
+use proto::ts::{MINUTE_US, Micros};
 use std::collections::BTreeMap;
-
-pub(super) const MINUTE_US: u64 = 60_000_000;
 
 /// The minute under which a log is listed, and the claim under which that was done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

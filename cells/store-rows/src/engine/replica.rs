@@ -2,7 +2,6 @@
 
 use super::bulk::head_bytes;
 use super::export::views_of;
-use super::listed::MINUTE_US;
 use super::lists::Id;
 use super::logs::seqs;
 use super::rows::{HeadRecord, Kind, OutboxRecord, single, stored_bytes, token_key, view_of};
@@ -17,6 +16,7 @@ use actors_store::view_rows::View;
 use actors_store::{ListPage, LogId, READ_ROWS_MAX, Store, ViewWrite};
 use prost::Message;
 use proto::id::{ChannelId, ConversationId};
+use proto::ts::MINUTE_US;
 use proto::v1::{Head, TokenRow};
 
 /// Starts a change that applies only while a log has no head.

@@ -3,10 +3,10 @@ use super::folder::{
     gossip_keys, read,
 };
 use super::*;
+use proto::ts::DAY_US;
 use std::{fs, os::unix::fs::PermissionsExt};
 
 const NOW: u64 = 1_795_000_000_000_000;
-const DAY_US: u64 = 24 * 3600 * 1_000_000;
 
 fn node(name: &str) -> NodeId {
     NodeId::parse(name).unwrap()

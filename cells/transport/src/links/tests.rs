@@ -7,13 +7,11 @@ use cluster::node::{BootId, CellId};
 use cluster::transport::link::contract;
 use cluster::transport::link::contract::TestNetwork;
 use cluster::transport::link::roles::Role;
-use proto::ts::Micros;
+use proto::ts::DAY_US;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
 };
-
-const DAY_US: Micros = 24 * 3600 * 1_000_000;
 
 fn id(at: usize) -> NodeId {
     NodeId::parse(&format!("n{at}")).unwrap()

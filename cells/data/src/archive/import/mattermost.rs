@@ -16,6 +16,7 @@ use actors_admin::archive_commands::{self as commands, Step};
 use actors_admin::archive_placement::{self as placement, Group, Place, Placed};
 use actors_admin::command::Command;
 use actors_model::archive::ConversationList;
+use actors_model::archive::MESSAGE_FILES_MAX;
 use actors_model::markup;
 use proto::ts::{self, Micros};
 use serde_json::{Value, json};
@@ -26,8 +27,6 @@ use std::path::Path;
 pub(in crate::archive) const LINES_READ: &str = "lines read";
 /// Maximum number of a conversation's pins, which are sent in one request.
 const PINS_MAX: usize = 10_000;
-/// Maximum number of files in one message, as in the node.
-const FILES_MAX: usize = 100;
 
 /// An export whose lines have been read.
 struct Export<'a> {
@@ -395,7 +394,7 @@ impl Import<'_> {
             let size = entry.map_or(0, |entry| export.source.size(entry));
             listed.push(json!({ "id": id, "name": name, "title": name, "size": size }));
             match (entry, export.without_files) {
-                _ if listed.len() > FILES_MAX => {} // the node reports these
+                _ if listed.len() > MESSAGE_FILES_MAX => {} // the node reports these
                 (None, _) => self.summary.skip(format!("{}: the export does not contain it", files::KIND), 1),
                 (Some(_), Some(why)) => self.summary.skip(format!("{}: {why}", files::KIND), 1),
                 (Some(_), None) if self.dry_run => self.summary.add(files::KIND, (1, 0)),

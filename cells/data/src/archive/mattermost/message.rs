@@ -4,14 +4,13 @@ use super::derive_id;
 use super::lines::Post;
 use super::posts::Record;
 use actors_admin::archive_placement::Fingerprint;
+use actors_channel::config::DEFAULT_TEXT_CHARS_MAX;
 use actors_model::markup;
 use actors_model::markup::mattermost::{self, emoji_name};
 use proto::ts;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Maximum length of a message's text in a node with the default settings, in characters.
-const TEXT_CHARS_MAX: usize = 40_000;
 /// The fields of an integration's attachment that hold Markdown, plain text and links. Its buttons are left out,
 /// because they call the integration with secrets.
 const MARKDOWN_FIELDS: [&str; 2] = ["pretext", "text"];
@@ -71,8 +70,8 @@ impl Names {
         let converted = mattermost::translate(text, &resolve);
 
         // A mention's id is longer than its name. The message matters more than its formatting.
-        let is_long = converted.text.len() > TEXT_CHARS_MAX
-            && markup::unescaped(&converted.text).chars().count() > TEXT_CHARS_MAX;
+        let is_long = converted.text.len() > DEFAULT_TEXT_CHARS_MAX
+            && markup::unescaped(&converted.text).chars().count() > DEFAULT_TEXT_CHARS_MAX;
         if is_long { (markup::literal(text), None) } else { (converted.text, converted.block) }
     }
 
