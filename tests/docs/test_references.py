@@ -29,6 +29,7 @@ class References(unittest.TestCase):
     def test_the_command_line(self) -> None:
         text = self.assert_generated("docs/reference/cli.md", references.commands())
         self.assertTrue("### waggle admin user create\n" in text, "nested commands are missing")
+        self.assertEqual(text.count("--request-timeout <"), 1, "a common option is printed once")
 
     def test_the_settings(self) -> None:
         text = self.assert_generated("docs/reference/settings.md", references.settings())
