@@ -185,7 +185,7 @@ class Tours(unittest.TestCase):
         self.walk("`slack_sdk`", Sync)
 
     def test_the_asynchronous_web_client_does_all_that_it_can(self):
-        self.walk("`slack_sdk`, async", Async)
+        self.walk("`slack_sdk`", Async)
 
     def test_the_client_in_rust_does_all_that_it_can(self):
         self.walk("`slack-morphism`", Morphism)
