@@ -13,6 +13,8 @@ const RETRY: Duration = Duration::from_millis(25);
 pub(crate) struct Lock<'a> {
     pub(crate) tenant: Tenant<'a>,
     pub(crate) id: &'static str,
+    /// What it protects, if there are several locks with this id.
+    pub(crate) key: &'a str,
     /// A lock whose holder has not released it is void after this time.
     pub(crate) ttl: Duration,
     /// A caller waits for this long, and is then refused as busy.
@@ -26,15 +28,15 @@ impl Lock<'_> {
         let host = &self.tenant.context.host;
         let deadline = host.monotonic() + self.wait;
         loop {
-            match lock.get("").await? {
-                None if lock.add("", &(host.now_us() + self.ttl.as_micros() as u64)).await? => break,
+            match lock.get(self.key).await? {
+                None if lock.add(self.key, &(host.now_us() + self.ttl.as_micros() as u64)).await? => break,
                 _ if host.monotonic() > deadline => return Err(Refusal::Busy { retry_after_ms: 0 }),
-                Some(until_us) if until_us < host.now_us() => lock.remove("").await.map(drop)?,
+                Some(until_us) if until_us < host.now_us() => lock.remove(self.key).await.map(drop)?,
                 _ => host.sleep(RETRY).await,
             }
         }
         let result = work.await;
-        if let Err(refusal) = lock.remove("").await {
+        if let Err(refusal) = lock.remove(self.key).await {
             tracing::warn!(lock = self.id, %refusal, "cannot release a lock; it will expire");
         }
         Ok(result)

@@ -265,7 +265,10 @@ pub(super) async fn run_locked(tenant: Tenant<'_>, options: Options) -> Result<R
         Box::pin(record(tenant, before, result.as_ref().map(|(_, outcome)| outcome))).await?;
         result.map(|(report, _)| report)
     };
-    match (Lock { tenant, id: "ldap-lock", ttl: LOCK_TTL, wait: LOCK_WAIT }).hold(Box::pin(work)).await {
+    match (Lock { tenant, id: "ldap-lock", key: "", ttl: LOCK_TTL, wait: LOCK_WAIT })
+        .hold(Box::pin(work))
+        .await
+    {
         Err(Refusal::Busy { .. }) => {
             Err(Error::Directory("Another sync is running. Try again later.".to_owned()))
         }

@@ -215,7 +215,7 @@ async fn store(tenant: Tenant<'_>, id: &str, group: Usergroup) -> Result<(), Err
 /// Returns the lock that allows one change of the workspace's groups at a time, on all nodes. A group is stored as a
 /// whole, and directories add members in parallel requests, which would otherwise undo each other.
 pub(crate) fn lock(tenant: Tenant<'_>) -> Lock<'_> {
-    Lock { tenant, id: "scim-lock", ttl: LOCK_TTL, wait: LOCK_WAIT }
+    Lock { tenant, id: "scim-lock", key: "", ttl: LOCK_TTL, wait: LOCK_WAIT }
 }
 
 async fn locked<T>(tenant: Tenant<'_>, work: BoxFuture<'_, Result<T, Error>>) -> Result<T, Error> {

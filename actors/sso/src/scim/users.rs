@@ -10,12 +10,14 @@ use super::error::Error;
 use super::query::Page;
 use super::schema::Kind;
 use super::{Change, Tenant, groups, items, text};
+use crate::lock::Lock;
 use crate::records::Records;
 use crate::{aliases, people};
 use actors_access::{auth, deactivation};
 use actors_edge::edge_cache;
 use actors_model::names;
 use actors_slack::failure::Failure;
+use futures::future::BoxFuture;
 use proto::code;
 use proto::id::UserId;
 use proto::ts::Micros;
@@ -230,9 +232,9 @@ async fn add(tenant: Tenant<'_>, wanted: &Value) -> Result<User, Error> {
 }
 
 pub(super) async fn change(tenant: Tenant<'_>, id: &str, change: Change<'_>) -> Result<Value, Error> {
-    let mut user = find(tenant, id).await?;
+    let user = find(tenant, id).await?;
     if change.value_of(Kind::User, "active") != false {
-        return Box::pin(update(tenant, user, change)).await;
+        return Box::pin(update(tenant, &user.id, change)).await;
     }
     // This comes first, so that a fault in the rest of the request cannot keep a person signed in.
     if user.row.deactivated {
@@ -240,19 +242,32 @@ pub(super) async fn change(tenant: Tenant<'_>, id: &str, change: Change<'_>) -> 
         deactivation::deactivate(tenant.context, tenant.workspace, &user.id).await?;
     } else {
         deactivate(tenant, &user, DEACTIVATE).await?;
-        user.row.deactivated = true;
     }
     for external_id in [&user.record.attributes[EXTERNAL_ID], &change.value_of(Kind::User, EXTERNAL_ID)] {
         Box::pin(deactivate_linked(tenant, external_id)).await?;
     }
-    Box::pin(update(tenant, user, change)).await.map_err(|error| error.and("The account is deactivated."))
+    Box::pin(update(tenant, &user.id, change)).await.map_err(|error| error.and("The account is deactivated."))
 }
 
-async fn update(tenant: Tenant<'_>, user: User, change: Change<'_>) -> Result<Value, Error> {
-    let wanted = change.apply(Kind::User, &user.attributes())?;
-    let is_removed = matches!(change, Change::Patch(_)) && wanted["active"].is_null();
-    let removed_active = is_removed.then_some(!user.row.deactivated);
-    Box::pin(save(tenant, user, wanted, removed_active)).await
+async fn update(tenant: Tenant<'_>, id: &UserId, change: Change<'_>) -> Result<Value, Error> {
+    let work = async {
+        let user = find(tenant, id.as_str()).await?;
+        let wanted = change.apply(Kind::User, &user.attributes())?;
+        let is_removed = matches!(change, Change::Patch(_)) && wanted["active"].is_null();
+        let removed_active = is_removed.then_some(!user.row.deactivated);
+        Box::pin(save(tenant, user, wanted, removed_active)).await
+    };
+    locked(tenant, id, Box::pin(work)).await
+}
+
+/// Allows one change of a user's record at a time, on all nodes. It is stored as a whole, so parallel requests would
+/// undo each other. No deactivation waits for this lock.
+async fn locked<T>(
+    tenant: Tenant<'_>,
+    id: &UserId,
+    work: BoxFuture<'_, Result<T, Error>>,
+) -> Result<T, Error> {
+    Lock { id: "scim-user-lock:", key: id.as_str(), ..groups::lock(tenant) }.hold(work).await?
 }
 
 /// Deactivates an account and hides it from the directory. Its messages stay.
@@ -261,7 +276,12 @@ pub(super) async fn delete(tenant: Tenant<'_>, id: &str) -> Result<(), Error> {
     deactivate(tenant, &user, "scim.user.delete").await?;
     Box::pin(deactivate_linked(tenant, &user.record.attributes[EXTERNAL_ID])).await?;
     Box::pin(groups::remove_member(tenant, &user.id)).await?;
-    Ok(records(tenant).about(&user.id).put(id, &Record { is_deleted: true, ..user.record }).await?)
+
+    let hide = async {
+        let record = find(tenant, id).await?.record;
+        Ok(records(tenant).about(&user.id).put(id, &Record { is_deleted: true, ..record }).await?)
+    };
+    locked(tenant, &user.id, Box::pin(hide)).await
 }
 
 async fn deactivate(tenant: Tenant<'_>, user: &User, verb: &str) -> Result<(), Error> {

@@ -27,6 +27,20 @@ async fn scim2_tester_finds_no_fault() -> Result<()> {
 }
 
 #[tokio::test]
+async fn parallel_changes_of_one_user_all_take_effect() -> Result<()> {
+    let (_node, _, directory) = set_up().await?;
+    let path = format!("Users/{}", directory.add("ann").await?);
+    let attributes = ["title", "nickName", "userType", "displayName"];
+
+    let add = |name: &str| directory.patch(200, &path, json!([{ "op": "add", "path": name, "value": name }]));
+    try_join_all(attributes.map(add)).await?;
+
+    let user = directory.get(&path).await?;
+    assert_eq!(attributes.map(|name| text(&user[name])), attributes);
+    Ok(())
+}
+
+#[tokio::test]
 async fn users_are_found_changed_and_deleted() -> Result<()> {
     let (node, mut owner, directory) = set_up().await?;
     let ann = directory.add("ann").await?;
