@@ -99,11 +99,11 @@ impl RunningNode {
 
         let me = this_node(&host, &config)?;
         let Stores { database, store, own, facts, mut storage } =
-            Box::pin(open_stores(&host, &mut config, &network, &directory)).await?;
+            open_stores(&host, &mut config, &network, &directory).await?;
         let data = directory.path();
 
         // The store is open before the node joins, so that peers on another store can refuse it.
-        let handles = Box::pin(cluster_mode::join_if_clustered(&host, &me, &config, &own_url, facts)).await?;
+        let handles = cluster_mode::join_if_clustered(&host, &me, &config, &own_url, facts).await?;
         if let (Some(handles), Some(store)) = (&handles, &store) {
             serve_store(handles, store, &config.cluster.members).await?;
         }
@@ -118,22 +118,22 @@ impl RunningNode {
         let mut sign_in = None;
         if config.node.has_role("gateway") || config.node.has_role("channels") {
             // A node that has lost its name cannot reach any peer, so it would wait forever.
-            let reaching = Box::pin(reach_store(&host, &config, own, facts, handles.as_ref()));
+            let reaching = reach_store(&host, &config, own, facts, handles.as_ref());
             let (engine, reached) =
                 name_lost.run_until_cancelled(reaching).await.unwrap_or(Err(BootError::Replaced))?;
             if facts.is_none() && rehearsal::isolate(&mut config, reached, data) {
-                storage = Box::pin(files::open_for_node(&host, &config, &network, data)).await?;
+                storage = files::open_for_node(&host, &config, &network, data).await?;
             }
 
             // The store and the links must outlast the node's tasks, which use them.
             let node_host = host.with_own_tasks();
-            let starting = Box::pin(start_node(&node_host, &config, &me, engine, handles.as_ref(), &gateway));
+            let starting = start_node(&node_host, &config, &me, engine, handles.as_ref(), &gateway);
             let started =
                 name_lost.run_until_cancelled(starting).await.unwrap_or(Err(BootError::Replaced))?;
             let database = database.as_ref();
             let parts =
                 services::Parts { facts: reached, network, database, storage, data, own_url: &own_url };
-            let settled = Box::pin(settle(&started, &config, handles.is_some(), &name_lost));
+            let settled = settle(&started, &config, handles.is_some(), &name_lost);
             let seeded = Box::pin(services::start(&started, &config, parts, settled)).await?;
             database::watch(&started, database, &config).await;
             sign_in = sign_in::prepare(&started, data, &ready.base_url, seeded.is_some()).await;
@@ -146,7 +146,7 @@ impl RunningNode {
         }
 
         // Clients come last, when every service is there.
-        Box::pin(storing_regions::start_witness(&host, &config, &me)).await?;
+        storing_regions::start_witness(&host, &config, &me).await?;
         scrape.attach(node.as_ref());
         let for_clients = if config.node.has_role("gateway") { node.clone() } else { None };
         open_gateway(&gateway, &me, for_clients);
@@ -248,6 +248,7 @@ struct Stores {
 }
 
 /// Opens the store, and then the file storage, because only the store says whether that may be touched.
+#[cluster::boxed]
 async fn open_stores(
     host: &Host,
     config: &mut Settings,
@@ -262,7 +263,7 @@ async fn open_stores(
     if database.is_none() && config.node.has_role("store") {
         // A new store is no rehearsal, and is not created for a node that cannot start.
         if !data.join(STORE_FILE).exists() {
-            Box::pin(files::open_for_node(host, config, network, data)).await?;
+            files::open_for_node(host, config, network, data).await?;
         }
         store = Some(open_store(host, directory, config.storage.clone()).await?);
     }
@@ -270,7 +271,7 @@ async fn open_stores(
     let own = database::engine(database.as_ref(), store.clone(), config.cluster.is_clustered());
     let facts = database::facts(host, config, database.as_ref(), own.as_ref()).await?;
     rehearsal::isolate(config, facts, data);
-    let storage = Box::pin(files::open_for_node(host, config, network, data)).await?;
+    let storage = files::open_for_node(host, config, network, data).await?;
     Ok(Stores { database, store, own, facts, storage })
 }
 
@@ -291,6 +292,7 @@ fn open_gateway(gateway: &Gateway, me: &Me, node: Option<Node>) {
 }
 
 /// Returns the node's engine and the store's facts. A node without a store of its own reads them from the store node.
+#[cluster::boxed]
 async fn reach_store(
     host: &Host,
     config: &Settings,
@@ -307,12 +309,13 @@ async fn reach_store(
     let remote = RemoteStore::new(Arc::new(link));
 
     wait_for_store_link(host, handles, &config.cluster.store).await?;
-    let facts = Box::pin(database::remote_facts(host, &remote)).await;
+    let facts = database::remote_facts(host, &remote).await;
     facts.iter().for_each(|facts| handles.links.set_store(facts.identity.id));
     Ok(((Arc::new(remote.clone()), Arc::new(remote)), facts))
 }
 
 /// Claims the slots and starts the actors. In cluster mode, retries while the store is unreachable.
+#[cluster::boxed]
 async fn start_node(
     host: &Host,
     config: &Settings,
@@ -371,6 +374,7 @@ async fn serve_store(
 }
 
 /// Waits until all slot owners are known, and creates the initial workspace if configured.
+#[cluster::boxed]
 async fn settle(
     node: &Node,
     config: &Settings,

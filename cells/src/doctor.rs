@@ -41,7 +41,7 @@ impl Examiner for Surroundings {
                 Box::pin(machine::check(&node.context.host, &self.config, &self.data, node.store_id()));
             let of_directories = Box::pin(directory::check(node));
             let (mut findings, of_machine, mail, of_directories) =
-                join4(of_url, of_machine, Box::pin(self.check_mail(node)), of_directories).await;
+                join4(of_url, of_machine, self.check_mail(node), of_directories).await;
 
             findings.extend(of_machine);
             if node.is_rehearsal() {
@@ -55,6 +55,7 @@ impl Examiner for Surroundings {
 }
 
 impl Surroundings {
+    #[cluster::boxed]
     async fn check_mail(&self, node: &Node) -> Finding {
         const CHECK: &str = "mail";
         if node.is_rehearsal() {

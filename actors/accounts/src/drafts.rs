@@ -67,6 +67,7 @@ pub(crate) async fn list(call: &Call) -> ApiResult {
 }
 
 /// Replaces a draft if it still has this `version`. In either case, returns the draft that is stored now.
+#[cluster::boxed]
 pub(crate) async fn save(call: &Call) -> ApiResult {
     let args = args::SaveDraft::parse(&call.args);
     let id = item_id(args.id.get()?)?;
@@ -77,7 +78,7 @@ pub(crate) async fn save(call: &Call) -> ApiResult {
         return Err(Failure::named(code::DRAFT_TOO_LONG));
     }
     if version == 0 {
-        Box::pin(make_room(call, &id)).await?;
+        make_room(call, &id).await?;
     }
     Box::pin(replace(call, id.clone(), version, text)).await?;
     let stored = read(call, &id).await.map_err(crate::after_change)?;
@@ -85,6 +86,7 @@ pub(crate) async fn save(call: &Call) -> ApiResult {
 }
 
 /// Removes the oldest empty drafts if another draft would exceed the limit.
+#[cluster::boxed]
 async fn make_room(call: &Call, new_id: &str) -> Result<(), Failure> {
     let mut others = all(call).await?;
     others.retain(|draft| item_id(&draft.id).is_ok_and(|id| id != new_id));

@@ -72,6 +72,7 @@ pub(crate) fn without_name(recipient: &str) -> &str {
 }
 
 /// Mails a verification link. Only its holder learns whether another account has the address.
+#[cluster::boxed]
 pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
     let args = args::Email::parse(&call.args);
     let context = &call.context;

@@ -28,13 +28,14 @@ pub(crate) async fn apply(
     let own = context.clone();
     let workspace = workspace.clone();
     context.host.spawn(task, async move {
-        if let Err(Err(failure)) = sender.send(Box::pin(run(&own, &workspace, step)).await) {
+        if let Err(Err(failure)) = sender.send(run(&own, &workspace, step).await) {
             tracing::warn!(%workspace, task, %failure, "cannot end all sessions that break a rule; repeat the command");
         }
     });
     done.await.map_err(|_| Refusal::Unknown)?.map_err(after_change)
 }
 
+#[cluster::boxed]
 async fn run(context: &Context, workspace: &WorkspaceId, step: Step) -> Result<usize, Failure> {
     let mut sum = 0;
     let mut pages = Pages::new(|after| context.store.users(workspace, after, CONCURRENT_PEOPLE));

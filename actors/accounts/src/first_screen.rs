@@ -48,7 +48,7 @@ pub(crate) async fn read(call: &Call) -> ApiResult {
     if generation > 0 {
         answer.insert("generation".to_owned(), generation.into());
     }
-    let described: Vec<_> = entries.iter().map(|entry| Box::pin(conversation(call, entry))).collect();
+    let described: Vec<_> = entries.iter().map(|entry| conversation(call, entry)).collect();
     let conversations: Vec<Object> = stream::iter(described).buffered(CONCURRENT_READS).try_collect().await?;
     let emoji = emoji::list(call).await?.remove("emoji");
     let (prefs, views) = try_join(prefs::all(call), open_modals(call)).await?;
@@ -59,6 +59,7 @@ pub(crate) async fn read(call: &Call) -> ApiResult {
     Ok(answer)
 }
 
+#[cluster::boxed]
 async fn conversation(call: &Call, entry: &Entry) -> ApiResult {
     let Entry { conversation, members, .. } = entry;
     let mut fields = conversations::conversation_json(call, conversation).await?;

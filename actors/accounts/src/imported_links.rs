@@ -27,17 +27,19 @@ struct Target {
 }
 
 /// Returns a target for each `CHANNEL/MICROSECONDS` of `links`. One that is missing or hidden is null.
+#[cluster::boxed]
 pub(crate) async fn locate(call: &Call) -> ApiResult {
     let args = args::ImportedLinks::parse(&call.args);
     let links = args.links.read()?;
     if links.len() > LINKS_MAX {
         return Err(Failure::argument("links", &format!("must have at most {LINKS_MAX} entries")));
     }
-    let reads: Vec<_> = links.iter().map(|link| Box::pin(target(call, link))).collect();
+    let reads: Vec<_> = links.iter().map(|link| target(call, link)).collect();
     let targets = try_join_all(reads).await?;
     Ok(json::object(json!({ "targets": targets })))
 }
 
+#[cluster::boxed]
 async fn target(call: &Call, link: &str) -> Result<Option<Target>, Failure> {
     let (source, us) = link.split_once('/').unwrap_or_default();
     let Ok(us) = us.parse::<Micros>() else { return Ok(None) };

@@ -89,6 +89,7 @@ impl Details {
         Ok(self)
     }
 
+    #[cluster::boxed]
     async fn resolve_channels(
         &mut self,
         context: &Context,
@@ -237,7 +238,7 @@ pub async fn issue(
         check_inviter(context, workspace, &me.user, &details).await?;
     }
     admission::refuse_if_sso(context, workspace, None).await?;
-    Box::pin(details.resolve_channels(context, workspace, inviter)).await?;
+    details.resolve_channels(context, workspace, inviter).await?;
 
     let open = open_invitations(context, workspace, &details).await?;
     let id = inviter.map(|me| me.login.user.to_string()).unwrap_or_default();

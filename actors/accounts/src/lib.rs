@@ -157,14 +157,14 @@ impl Accounts {
         match request.action {
             action if !ACTIONS.contains(&action) => Err(Failure::named(code::NOT_FOUND)),
             "link/confirm" => Box::pin(links::confirm(context, request)).await,
-            "signin" => Box::pin(passwords::sign_in(self, context, request)).await,
-            "invitation/accept" => Box::pin(joining::accept(self, context, request)).await,
-            "challenge/answer" => Box::pin(challenges::answer(context, request)).await,
+            "signin" => passwords::sign_in(self, context, request).await,
+            "invitation/accept" => joining::accept(self, context, request).await,
+            "challenge/answer" => challenges::answer(context, request).await,
             "signout" => {
                 sessions::sign_out(context, request.key.as_ref()).await?;
                 Ok((Object::new(), CookieChange::Clear))
             }
-            _ => Ok((Box::pin(self.call_keeping_cookie(context, request)).await?, CookieChange::Keep)),
+            _ => Ok((self.call_keeping_cookie(context, request).await?, CookieChange::Keep)),
         }
     }
 
@@ -184,15 +184,16 @@ impl Accounts {
         self.attempts.count(context, name, address)
     }
 
+    #[cluster::boxed]
     async fn call_keeping_cookie(&self, context: &Context, request: &Request<'_>) -> ApiResult {
         let caller = || signed_in(context, request);
         match request.action {
             "info" => info(context).await,
             "link/check" => links::check(context, &request.text("code")).await,
             "invitation/check" => Box::pin(joining::check(context, &request.text("code"))).await,
-            "invitation/request" => Box::pin(joining::request_mail(self, context, request)).await,
+            "invitation/request" => joining::request_mail(self, context, request).await,
             "password/reset" => recovery::request_reset(self, context, request),
-            "challenge/setup" => Box::pin(challenges::setup(context, request)).await,
+            "challenge/setup" => challenges::setup(context, request).await,
             "token" | "boot" => {
                 let call = match caller().await {
                     Err(failure) if failure == sessions::not_signed_in() => {
@@ -212,20 +213,20 @@ impl Accounts {
                 }
                 Ok(answer)
             }
-            "password" => Box::pin(passwords::change(self, &caller().await?)).await,
+            "password" => passwords::change(self, &caller().await?).await,
             "people" => Box::pin(people::list(&caller().await?)).await,
             "previews/list" => previews::list(&caller().await?).await,
             "previews/remove" => previews::remove(&caller().await?).await,
             "sessions/list" => sessions::list(&caller().await?).await,
             "sessions/revoke" => Box::pin(sessions::revoke(&caller().await?)).await,
             "drafts/list" => Box::pin(drafts::list(&caller().await?)).await,
-            "drafts/save" => Box::pin(drafts::save(&caller().await?)).await,
+            "drafts/save" => drafts::save(&caller().await?).await,
             "scheduled/update" => actors_api::chat::scheduled::update(&caller().await?).await,
             "members/absent" => Box::pin(absent_members::list(&caller().await?)).await,
-            "imported/links" => Box::pin(imported_links::locate(&caller().await?)).await,
-            "unread" => Box::pin(overview::unread(&caller().await?)).await,
-            "account" => Box::pin(overview::own_account(&caller().await?)).await,
-            "email/change" => Box::pin(email::change(self, &caller().await?)).await,
+            "imported/links" => imported_links::locate(&caller().await?).await,
+            "unread" => overview::unread(&caller().await?).await,
+            "account" => overview::own_account(&caller().await?).await,
+            "email/change" => email::change(self, &caller().await?).await,
             "email/confirm" => Box::pin(email::confirm(&caller().await?)).await,
             action if action.starts_with("invitations/") => {
                 Box::pin(invitations::call(&caller().await?, action)).await

@@ -18,8 +18,8 @@ pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
     let context = &call.context;
     let login = &call.me.login;
     match action.trim_start_matches(PREFIX) {
-        "info" => return Box::pin(info(call)).await,
-        "thread" => return Box::pin(thread(call)).await,
+        "info" => return info(call).await,
+        "thread" => return thread(call).await,
         "subscribe" => {
             devices::subscribe(context, login, &args.endpoint, &args.p256dh, &args.auth).await?;
         }
@@ -30,6 +30,7 @@ pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
 }
 
 /// Describes the means by which the server can notify the caller.
+#[cluster::boxed]
 async fn info(call: &Call) -> ApiResult {
     let notifier = Notifier::of(&call.context).ok_or_else(|| Failure::named(code::SERVICE_UNAVAILABLE))?;
     let push_key = notifier.push_key_of(call.workspace()).await?;
@@ -47,6 +48,7 @@ async fn info(call: &Call) -> ApiResult {
 }
 
 /// Returns whether the caller follows a thread, and where its unread replies start.
+#[cluster::boxed]
 async fn thread(call: &Call) -> ApiResult {
     let args = args::Thread::parse(&call.args);
     let conversation = access::channel(call, args.channel.get()?).await?;

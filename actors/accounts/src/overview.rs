@@ -49,6 +49,7 @@ pub async fn account(context: &Context, person: Person<'_>) -> ApiResult {
 }
 
 /// Returns the same for the caller, and what only the caller may know.
+#[cluster::boxed]
 pub(crate) async fn own_account(call: &Call) -> ApiResult {
     let context = &call.context;
     let person = sessions::caller(call);
@@ -84,6 +85,7 @@ pub async fn workspaces(context: &Context, keys: &[SessionKey], channel: &str) -
 }
 
 /// Returns whether the caller has an unread conversation, or null if nothing has changed since `version`.
+#[cluster::boxed]
 pub(crate) async fn unread(call: &Call) -> ApiResult {
     let args = args::Unread::parse(&call.args);
     let known = args.version;

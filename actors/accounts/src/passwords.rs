@@ -60,6 +60,7 @@ pub(crate) fn check_length(password: &str) -> Result<(), Failure> {
 
 /// Starts a session for a name or email address and its password. An unknown name, a deactivated user, a user without
 /// a password and a wrong password all take the same steps and get the same failure.
+#[cluster::boxed]
 pub(crate) async fn sign_in(accounts: &Accounts, context: &Context, request: &Request<'_>) -> Reply {
     let invalid = || Failure::named(code::INVALID_CREDENTIALS);
     let permit = accounts.hasher.admit()?;
@@ -163,6 +164,7 @@ pub(crate) async fn confirm(accounts: &Accounts, call: &Call, candidates: &[Stri
 }
 
 /// Sets or changes the caller's password, and ends the caller's links and other sessions.
+#[cluster::boxed]
 pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
     let args = args::Passwords::parse(&call.args);
     let context = &call.context;

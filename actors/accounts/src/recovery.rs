@@ -70,7 +70,7 @@ pub(crate) fn request_reset(accounts: &Accounts, context: &Context, request: &Re
     let own = context.clone();
     let accepted = request.language();
     context.host.spawn("password-reset", async move {
-        if let Err(failure) = Box::pin(reset(&own, &workspace, &name, accepted)).await {
+        if let Err(failure) = reset(&own, &workspace, &name, accepted).await {
             tracing::info!(%failure, "no email was sent for a forgotten password");
         }
         drop(place);
@@ -79,6 +79,7 @@ pub(crate) fn request_reset(accounts: &Accounts, context: &Context, request: &Re
 }
 
 /// `accepted` is the request's language. It serves a person whose own is unknown.
+#[cluster::boxed]
 async fn reset(context: &Context, workspace: &str, name: &str, accepted: Language) -> Result<(), Failure> {
     let Some(workspace) = passwords::find_workspace(context, workspace).await? else { return Ok(()) };
     let Some(user) = passwords::find_user(context, &workspace, name).await? else { return Ok(()) };
@@ -86,7 +87,7 @@ async fn reset(context: &Context, workspace: &str, name: &str, accepted: Languag
     let language = context.language_or(person, accepted).await;
     // The directory may have given this address to someone else, and the account has no password to reset.
     if directory::has_password_of(context, person).await? {
-        return Box::pin(refer_to_directory(context, person, language)).await;
+        return refer_to_directory(context, person, language).await;
     }
     let MailedLink { name, address, url } = prepare(context, person, RESETS, RESET_TTL).await?;
     let text = language.fill(
@@ -98,6 +99,7 @@ async fn reset(context: &Context, workspace: &str, name: &str, accepted: Languag
     Ok(())
 }
 
+#[cluster::boxed]
 async fn refer_to_directory(
     context: &Context,
     person: Person<'_>,

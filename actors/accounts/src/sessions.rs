@@ -63,8 +63,7 @@ pub async fn identify(context: &Context, key: Option<&SessionKey>) -> Result<Ide
         other => other.into(),
     })?;
     // Requiring a second factor ends such sessions, but that work may have been interrupted.
-    let lacks_factor =
-        Box::pin(policy::enforce_in_session(context, (&me.login.workspace, &me.login.user))).await?;
+    let lacks_factor = policy::enforce_in_session(context, (&me.login.workspace, &me.login.user)).await?;
     if lacks_factor { Err(not_signed_in()) } else { Ok(me) }
 }
 

@@ -71,6 +71,7 @@ fn normalized(code: &str) -> String {
 }
 
 /// Checks a code against a stored or offered factor, and uses it up.
+#[cluster::boxed]
 async fn spend(context: &Context, person: Person<'_>, stored: &Factor, code: &str) -> Result<(), Failure> {
     let secret =
         Secret::try_from_base32(stored.key.as_str()).map_err(|_| factor(context, person).damaged())?;
@@ -97,7 +98,7 @@ async fn spend(context: &Context, person: Person<'_>, stored: &Factor, code: &st
 async fn verify(context: &Context, person: Person<'_>, code: &str) -> Result<Factor, Failure> {
     let stored =
         factor(context, person).read("").await?.ok_or_else(|| Failure::named(code::TWO_FACTOR_OFF))?;
-    Box::pin(spend(context, person, &stored, code)).await?;
+    spend(context, person, &stored, code).await?;
     Ok(stored)
 }
 
@@ -133,6 +134,7 @@ async fn store(context: &Context, person: Person<'_>, key: String, when: PutCond
 }
 
 /// Makes the offered key the person's factor, if the code is one of its own. Returns the recovery codes.
+#[cluster::boxed]
 async fn enrol(
     context: &Context,
     person: Person<'_>,
@@ -142,7 +144,7 @@ async fn enrol(
 ) -> ApiResult {
     let offer = offered(context, person).read::<Offer>("").await?.filter(|offer| offer.holder == holder);
     let key = offer.ok_or_else(|| Failure::named(code::SETUP_EXPIRED))?.key;
-    Box::pin(spend(context, person, &Factor { key: key.clone(), recovery: Vec::new() }, code)).await?;
+    spend(context, person, &Factor { key: key.clone(), recovery: Vec::new() }, code).await?;
     audit(context, person, "two_factor.enable", json!({})).await?;
     offered(context, person).remove("").await?;
     let codes = store(context, person, key, when).await?;
@@ -178,7 +180,7 @@ pub(crate) async fn call(accounts: &Accounts, call: &Call, action: &str) -> ApiR
             offer(context, person, &call.me.user, session).await
         }
         "two-factor/enable" => {
-            let codes = Box::pin(enrol(context, person, session, &code, PutCondition::Either)).await?;
+            let codes = enrol(context, person, session, &code, PutCondition::Either).await?;
             sessions::end_others(context, person, session).await.map_err(after_change)?;
             Ok(codes)
         }

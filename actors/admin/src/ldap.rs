@@ -254,6 +254,7 @@ struct Directory {
     sync_seconds: u64,
 }
 
+#[cluster::boxed]
 async fn has_owner_with_password(context: &Context, workspace: &WorkspaceId) -> Result<bool, AdminError> {
     for (id, row) in context.all_users(workspace).await? {
         if Actor::of(&row).may(InWorkspace::Own).is_ok()
@@ -269,7 +270,7 @@ async fn describe(context: &Context, workspace: &WorkspaceId) -> Result<Shown, A
     let Some(stored) = settings::read(context, workspace).await? else { return Ok(Shown::default()) };
     let status = sync::status(context, workspace).await?;
     let mut warnings = status.gaps().to_vec();
-    if !Box::pin(has_owner_with_password(context, workspace)).await? {
+    if !has_owner_with_password(context, workspace).await? {
         warnings.push(
             "no owner has a password; while the directory is down, owners need a sign-in link".to_owned(),
         );

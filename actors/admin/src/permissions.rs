@@ -177,7 +177,7 @@ async fn show(manager: &Manager<'_>) -> Result<Shown, AdminError> {
 
     let mut settings: Vec<Row> = PERMISSIONS.iter().map(row).chain([language, edit_window]).collect();
     if caller.is_none_or(|actor| actor.may(InWorkspace::Administer).is_ok()) {
-        settings.extend(Box::pin(administrators_rows(context, workspace)).await?);
+        settings.extend(administrators_rows(context, workspace).await?);
     }
     Ok(Shown {
         settings,
@@ -185,6 +185,7 @@ async fn show(manager: &Manager<'_>) -> Result<Shown, AdminError> {
     })
 }
 
+#[cluster::boxed]
 async fn administrators_rows(context: &Context, workspace: &WorkspaceId) -> Result<[Row; 2], AdminError> {
     let row = |setting, default: &'static str, value: String| {
         let value = if value.is_empty() { default.to_owned() } else { value };

@@ -212,7 +212,7 @@ impl List {
         let mut reports = Vec::new();
         for (id, row) in &page.rows {
             if let Some(id) = id.strip_prefix(PREFIX) {
-                reports.push(Box::pin(describe(manager, id, &Report::of(id, row)?)).await?);
+                reports.push(describe(manager, id, &Report::of(id, row)?).await?);
             }
         }
         let next =
@@ -237,6 +237,7 @@ struct Listed {
     files: Vec<String>,
 }
 
+#[cluster::boxed]
 async fn describe(manager: &Manager<'_>, id: &str, report: &Report) -> Result<Listed, StoreError> {
     let context = manager.context;
     let workspace = &manager.workspace;

@@ -186,7 +186,7 @@ pub async fn replies(call: &Call) -> ApiResult {
     let store = &call.context.store;
     let parent = store.message(&log, us).await?.ok_or_else(not_found)?;
     if parent.thread_us != 0 {
-        return Box::pin(only_reply(call, &args.page.rendering, &conversation, parent)).await;
+        return only_reply(call, &args.page.rendering, &conversation, parent).await;
     }
 
     let bounds = bounds.after(cursor);
@@ -205,7 +205,7 @@ pub async fn replies(call: &Call) -> ApiResult {
     };
     let mut subscription = None;
     if args.with_subscription.get()? {
-        subscription = Some(Box::pin(Subscription::of_parent(call, &conversation.id, &parent)).await?);
+        subscription = Some(Subscription::of_parent(call, &conversation.id, &parent).await?);
     }
 
     let parent_us = parent.us;
@@ -264,6 +264,7 @@ fn add_text_blocks(shape: &mut Object, reply: &MessageRow) {
     }
 }
 
+#[cluster::boxed]
 async fn only_reply(
     call: &Call,
     args: &args::Rendering<'_>,

@@ -47,8 +47,8 @@ crate::api_args! {
 /// `search.messages`: returns the newest first, the oldest first with `sort_dir=asc`, or the best with `sort=score`.
 pub async fn messages(call: &Call) -> ApiResult {
     let args = Messages::parse(&call.args);
-    let (text, query) = Box::pin(query(call, &args.find)).await?;
-    let mut answer = Box::pin(messages_of(call, &args, &query)).await?;
+    let (text, query) = query(call, &args.find).await?;
+    let mut answer = messages_of(call, &args, &query).await?;
     answer.insert("query".into(), text.into());
     Ok(answer)
 }
@@ -56,17 +56,17 @@ pub async fn messages(call: &Call) -> ApiResult {
 /// `search.files`: matches files by name, title and text, newest first.
 pub async fn files(call: &Call) -> ApiResult {
     let args = Find::parse(&call.args);
-    let (text, query) = Box::pin(query(call, &args)).await?;
-    let files = Box::pin(files_of(call, &args, &query)).await?;
+    let (text, query) = query(call, &args).await?;
+    let files = files_of(call, &args, &query).await?;
     Ok(Object::from_iter([("query".to_owned(), text.into()), ("files".to_owned(), files)]))
 }
 
 /// `search.all`: searches both messages and files.
 pub async fn all(call: &Call) -> ApiResult {
     let args = Messages::parse(&call.args);
-    let (text, query) = Box::pin(query(call, &args.find)).await?;
-    let mut answer = Box::pin(messages_of(call, &args, &query)).await?;
-    answer.insert("files".into(), Box::pin(files_of(call, &args.find, &query)).await?);
+    let (text, query) = query(call, &args.find).await?;
+    let mut answer = messages_of(call, &args, &query).await?;
+    answer.insert("files".into(), files_of(call, &args.find, &query).await?);
     // Posts were a Slack document type that Waggle does not have.
     let posts = json!({ "total": 0, "matches": [] });
     answer.extend(json::object(json!({ "query": text, "posts": posts })));
@@ -74,6 +74,7 @@ pub async fn all(call: &Call) -> ApiResult {
 }
 
 /// Parses and resolves the call's query. Dates are in the time zone `tz_offset`, or else in that of the profile.
+#[cluster::boxed]
 async fn query(call: &Call, args: &Find<'_>) -> Result<(String, Resolved), Failure> {
     let text = args.query.get()?.to_owned();
     let zone = match &args.tz_offset {
@@ -99,6 +100,7 @@ async fn query(call: &Call, args: &Find<'_>) -> Result<(String, Resolved), Failu
 }
 
 /// Returns a result with the page of matching `messages`, and a cursor if they are too large for one response.
+#[cluster::boxed]
 async fn messages_of(call: &Call, args: &Messages<'_>, query: &Resolved) -> ApiResult {
     let wanted = NumberedPage::of(&args.find.page, usize::MAX)?.rest(&args.find.page)?;
     if wanted.start >= HITS_MAX {

@@ -19,6 +19,7 @@ pub struct Subscription {
 
 impl Subscription {
     /// Reads it for the thread of this message.
+    #[cluster::boxed]
     pub(crate) async fn of_parent(
         call: &Call,
         channel: &ConversationId,

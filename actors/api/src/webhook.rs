@@ -75,12 +75,13 @@ async fn post(context: &Context, path: &str, args: Args) -> Result<(), Failure> 
     context.rates.post("webhook", &me.login, channel)?;
     let args = args::unwrap_payload(args).map_err(Failure::named)?;
     // Many senders neither retry nor show the response, so only the log can tell that an alert is missing.
-    Box::pin(deliver(context, me, channel, args)).await.inspect_err(|failure| {
+    deliver(context, me, channel, args).await.inspect_err(|failure| {
         tracing::warn!(workspace, bot, error = %failure.code, "a webhook's message was not posted");
     })
 }
 
 /// Posts a webhook's message. `own` is the id of the webhook's conversation.
+#[cluster::boxed]
 async fn deliver(context: &Context, me: Identity, own: &str, mut args: Args) -> Result<(), Failure> {
     let named =
         args::text(&args, "channel").map(|name| name.trim().to_owned()).filter(|name| !name.is_empty());

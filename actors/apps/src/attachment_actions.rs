@@ -45,7 +45,7 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 /// `chat.attachmentAction`: the caller pressed a button or selected an option.
 pub async fn act(call: &Call) -> ApiResult {
     let args = Act::parse(&call.args);
-    let input = Box::pin(Input::read(call, &args)).await?;
+    let input = Input::read(call, &args).await?;
     let Input { container, name, value, .. } = &input;
     // Several buttons may share a name.
     let action = if input.find("button", |button| input.is_value_of(button)).is_some() {
@@ -69,7 +69,7 @@ pub async fn act(call: &Call) -> ApiResult {
 /// `chat.attachmentSuggestion`: returns the options that an external menu offers for `value`.
 pub async fn suggest(call: &Call) -> ApiResult {
     let args = Act::parse(&call.args);
-    let input = Box::pin(Input::read(call, &args)).await?;
+    let input = Input::read(call, &args).await?;
     input.find("select", |menu| menu["data_source"] == "external").ok_or_else(not_found)?;
     let mut payload = input.payload(call).await?;
     payload.extend(object(json!({ "name": input.name, "value": input.value })));
@@ -77,6 +77,7 @@ pub async fn suggest(call: &Call) -> ApiResult {
 }
 
 impl Input {
+    #[cluster::boxed]
     async fn read(call: &Call, args: &Act<'_>) -> Result<Self, Failure> {
         let number = args.attachment_id.get()?.parse().ok().filter(|number| *number > 0);
         let number = number.ok_or_else(|| Failure::argument("attachment_id", "must be a position from 1"))?;

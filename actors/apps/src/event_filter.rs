@@ -138,12 +138,12 @@ impl EventFilter {
 
         let events = match (channel, &event.body) {
             (ChannelId::Conversation(id), _) => self.conversation_events(id, event, previous).await?,
-            (_, Some(Body::Asked(asked))) => Vec::from_iter(Box::pin(self.stored_event(asked, event)).await?),
+            (_, Some(Body::Asked(asked))) => Vec::from_iter(self.stored_event(asked, event).await?),
             _ => {
                 // An ephemeral message or a view may wait in the outbox for long.
                 let compact = |event| self.stored_json.fields(&Value::Object(event).to_string());
                 let mut events = user_events::own_event(&self.context, &self.login, event).await?;
-                let further = Box::pin(self.account_events(event, events.first())).await?;
+                let further = self.account_events(event, events.first()).await?;
                 events.extend(further);
                 events.into_iter().filter_map(compact).collect()
             }
@@ -167,6 +167,7 @@ impl EventFilter {
     }
 
     /// Returns the event for an entry of the bot's log that is no interaction.
+    #[cluster::boxed]
     async fn stored_event(&self, asked: &Asked, event: &Event) -> Result<Option<Object>, StoreError> {
         match Notice::of(asked) {
             Some(Notice::Link { channel, us }) => {
@@ -297,7 +298,7 @@ impl EventFilter {
                 event_context.message = row(deleted.target_us).await?;
                 event_context.previous = Some(Arc::new(match previous {
                     Some(previous) => messages::without_content(&previous),
-                    None => Box::pin(self.deleted_message(log, deleted.target_us, event.seq)).await?,
+                    None => self.deleted_message(log, deleted.target_us, event.seq).await?,
                 }));
             }
             Some(Body::Reacted(reacted)) => event_context.message = row(reacted.target_us).await?,
@@ -369,7 +370,7 @@ impl EventFilter {
             return Ok(Vec::new());
         }
         let mut events = vec![object(json!({ "type": event_scopes::UNINSTALLED }))];
-        events.extend(Box::pin(self.all_tokens_revoked(event)).await?);
+        events.extend(self.all_tokens_revoked(event).await?);
         let wanted =
             events.into_iter().enumerate().filter(|(_, slack_event)| self.is_subscribed(slack_event));
         Ok(wanted.map(|(at, slack_event)| self.envelope(channel, event, at, slack_event)).collect())

@@ -100,7 +100,7 @@ impl OauthClient {
         let args = json!({ "user": self.bot.as_str(), "scope": scopes });
         actors_audit::record(context, workspace, &me.login.user, "app.approve", args).await?;
 
-        Box::pin(self.install_with_scopes(context, workspace, scopes)).await?;
+        self.install_with_scopes(context, workspace, scopes).await?;
         Ok(())
     }
 
@@ -117,12 +117,13 @@ impl OauthClient {
         context: &Context,
         workspace: &WorkspaceId,
     ) -> Result<Vec<String>, Refusal> {
-        Box::pin(self.install_with_scopes(context, workspace, &self.app.scopes)).await
+        self.install_with_scopes(context, workspace, &self.app.scopes).await
     }
 
     /// Installs the app in a workspace, or brings an existing installation up to date and adds the scopes to it. The
     /// stored scopes decide which of the workspace's events the app receives, so they include only what was granted
     /// there.
+    #[cluster::boxed]
     async fn install_with_scopes(
         &self,
         context: &Context,
@@ -241,7 +242,7 @@ impl AuthorizationRequest {
         if let Some(lacks) = self.user_scopes.iter().find(|scope| !has(scope)) {
             return Err(Failure::scope(lacks, &me.login.scopes));
         }
-        let effect = Box::pin(rights::check_scopes(context, &me, &self.client, &self.scopes)).await?;
+        let effect = rights::check_scopes(context, &me, &self.client, &self.scopes).await?;
         let channel = match args.channel {
             Some(name) if self.wants_channel() => channel(context, &me, &self.client.bot, &name).await?,
             _ if self.wants_channel() => return Err(Failure::channel_not_found()),

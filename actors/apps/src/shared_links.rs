@@ -119,12 +119,13 @@ pub fn announce<'a>(context: &'a Context, batch: &'a Batch) -> BoxFuture<'a, Res
             directory.bots().filter(|(_, row)| !row.deactivated).map(|(id, _)| id.clone()).collect()
         });
         for bot in bots {
-            Box::pin(announce_to(context, &bot, (batch, channel), &versions)).await?;
+            announce_to(context, &bot, (batch, channel), &versions).await?;
         }
         Ok(())
     })
 }
 
+#[cluster::boxed]
 async fn announce_to(
     context: &Context,
     bot: &UserId,

@@ -42,7 +42,7 @@ pub async fn v2_access(context: &Context, args: &Args) -> ApiResult {
     let allowed = redeem(context, &args.code, &args.client_id).await?;
     let allowed = allowed.ok_or_else(|| Failure::named(code::INVALID_CODE))?;
     let approver = (&allowed.workspace, &allowed.user);
-    if !Box::pin(rights::still_stands(context, approver, &client.bot, &allowed.grant)).await? {
+    if !rights::still_stands(context, approver, &client.bot, &allowed.grant).await? {
         return Err(Failure::named(code::INVALID_CODE));
     }
     if args.redirect_uri.is_some_and(|url| url != allowed.grant.redirect_url) {

@@ -130,6 +130,7 @@ pub async fn refresh(
 
 /// Posts a scheduled message. It holds only the ids of its files, so that a file deleted in the meantime leaves no
 /// name behind.
+#[cluster::boxed]
 pub(crate) async fn post_scheduled(
     router: &Router,
     store: &dyn Store,

@@ -104,7 +104,7 @@ impl Context {
             command.key = once.key(&log, &command.verb);
         }
         let done = match identity_cache::changed_user(&log, &command.verb).map(Box::new) {
-            Some(user) => Box::pin(self.change_identity(&user, log, command)).await?,
+            Some(user) => self.change_identity(&user, log, command).await?,
             None => self.router.execute(log, command).await?,
         };
         if done.seq != 0 {
@@ -112,6 +112,7 @@ impl Context {
         }
         Ok(done)
     }
+    #[cluster::boxed]
     async fn change_identity(
         &self,
         user: &LogId,

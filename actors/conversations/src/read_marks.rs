@@ -40,7 +40,7 @@ pub async fn mark(
         return Err(OVERLOADED);
     }
     let target = Target::read(context, login, channel, us).await.map_err(unavailable)?;
-    Box::pin(target.store(context, login, key)).await
+    target.store(context, login, key).await
 }
 
 fn unavailable(error: StoreError) -> Refusal {
@@ -92,9 +92,10 @@ impl Target {
         if context.router.overload().sheds(Shed::Unread) {
             return Err(OVERLOADED);
         }
-        Box::pin(self.store(context, login, String::new())).await.map(drop)
+        self.store(context, login, String::new()).await.map(drop)
     }
 
+    #[cluster::boxed]
     async fn store(self, context: &Context, login: &Login, key: String) -> Result<CommandResult, Refusal> {
         let Self { channel, us, membership, mark } = self;
         if !membership.is_member {
@@ -110,7 +111,7 @@ impl Target {
             }
         };
         let receipts = Receipts::with_row(context, login, &channel, membership.conversation.as_ref()).await?;
-        Box::pin(store_mark(context, login, &channel, key, mark, receipts)).await
+        store_mark(context, login, &channel, key, mark, receipts).await
     }
 }
 
@@ -136,9 +137,10 @@ pub async fn mark_before(
     // A lower seq than the join's would mean a mark from an earlier membership.
     let mark = MarkRow { us: before.us, seq: before.seq.max(member.seq), countable, broadcast };
     let receipts = Receipts::of(context, login, channel).await?;
-    Box::pin(store_mark(context, login, channel, String::new(), mark, receipts)).await
+    store_mark(context, login, channel, String::new(), mark, receipts).await
 }
 
+#[cluster::boxed]
 async fn store_mark(
     context: &Context,
     login: &Login,

@@ -53,7 +53,7 @@ impl Task<'_> {
             }
             _ => {
                 self.close_conversation(channel, row.kind()).await?;
-                Box::pin(homes::forget_lost_members(context, &log)).await?;
+                homes::forget_lost_members(context, &log).await?;
                 self.empty_conversation(channel).await
             }
         }

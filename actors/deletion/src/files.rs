@@ -19,6 +19,7 @@ fn channels(file: &KeptFile) -> Vec<ConversationId> {
 }
 
 /// Returns whether a message shows one of this user's files.
+#[cluster::boxed]
 pub(crate) async fn has_shared_any(
     context: &Context,
     workspace: &WorkspaceId,

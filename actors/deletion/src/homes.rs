@@ -88,7 +88,7 @@ pub async fn forget_lost_account(context: &Context, workspace: &WorkspaceId, use
     }
     // Files that others can see stay until the workspace is deleted.
     let files = context.store.workspace(workspace).await?.is_none()
-        || !Box::pin(crate::files::has_shared_any(context, workspace, user)).await?;
+        || !crate::files::has_shared_any(context, workspace, user).await?;
     let subject = &Subject::User { user: user.clone(), messages: false, files };
     let record = &Deletion { subject: user.to_string(), ..Deletion::default() };
     let task = Task { context, workspace, subject, record };
@@ -97,6 +97,7 @@ pub async fn forget_lost_account(context: &Context, workspace: &WorkspaceId, use
 }
 
 /// Forgets the lost accounts among a conversation's members. Their old home may never return to name them.
+#[cluster::boxed]
 pub(crate) async fn forget_lost_members(context: &Context, conversation: &LogId) -> StepResult {
     let workspace = &conversation.workspace;
     if matches!(context.router.home_standing(workspace).await?, Standing::Served { generation: 0 }) {
@@ -142,6 +143,7 @@ pub(crate) async fn remove(context: &Context, log: &LogId, record: &Deletion) ->
 }
 
 /// Ends this region's part in a deletion whose workspace has left. The operators' audit log stays here.
+#[cluster::boxed]
 pub(crate) async fn hand_over(context: &Context, workspace: &WorkspaceId, record: &Deletion) -> StepResult {
     Box::pin(actors_audit::forget_names(context, workspace, &record.subject, &record.names)).await?;
     remove(context, &records::log(), record).await

@@ -82,7 +82,7 @@ impl Runner {
         let standing = context.router.home_standing(&workspace).await?;
         if !standing.is_served() {
             if standing.is_elsewhere() && context.router.is_local(Router::slot(&records::log())) {
-                Box::pin(homes::hand_over(context, &workspace, &record)).await?;
+                homes::hand_over(context, &workspace, &record).await?;
             }
             return Ok(false);
         }

@@ -169,12 +169,13 @@ async fn read_entries(
     for (id, row) in joined {
         // A mark from an earlier membership does not count.
         let mark = marks.get(&id).copied().filter(|mark| mark.seq >= row.seq);
-        reads.push(Box::pin(entry(context, login, &own, id, row.seq, mark)));
+        reads.push(entry(context, login, &own, id, row.seq, mark));
     }
     let entries: Vec<_> = stream::iter(reads).buffered(CONCURRENT_READS).try_collect().await?;
     Ok(entries.into_iter().flatten().collect())
 }
 
+#[cluster::boxed]
 async fn entry(
     context: &Context,
     login: &Login,

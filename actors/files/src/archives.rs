@@ -309,6 +309,7 @@ impl Job {
 }
 
 /// Returns a finished export of the caller, and records its download.
+#[cluster::boxed]
 pub(super) async fn for_download(context: &Context, me: &Identity, id: &FileId) -> Result<Job, Failure> {
     let not_found = || Failure::named(code::FILE_NOT_FOUND);
     let job = Job::find(context, &me.login.workspace, id).await?;

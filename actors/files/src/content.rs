@@ -36,6 +36,7 @@ struct Contents<'a> {
 
 /// Returns the holder of content that is identical to a new file's, and refers to it. If there is none, offers the
 /// file's own content to later uploads. The own content must already be stored.
+#[cluster::boxed]
 pub(super) async fn find_holder(
     context: &Context,
     store: &FileStore,
@@ -68,6 +69,7 @@ pub(super) async fn find_holder(
 }
 
 /// Removes the uploaded bytes of a file that uses another file's content. The file's metadata must be durable.
+#[cluster::boxed]
 pub(super) async fn discard_duplicate(
     context: &Context,
     store: &FileStore,
@@ -93,6 +95,7 @@ pub async fn release(
 }
 
 /// Adds the rows that protect a file's shared content, if a failover has lost them.
+#[cluster::boxed]
 pub(super) async fn restore_references(
     context: &Context,
     workspace: &WorkspaceId,

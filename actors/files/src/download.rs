@@ -68,7 +68,7 @@ impl Download {
         if token.starts_with(session_key::TOKEN_PREFIX)
             && address.split_once('/').is_some_and(|(_, rest)| rest.starts_with(archives::PATH_PART))
         {
-            let job = Box::pin(archives::for_download(context, &me, &id)).await?;
+            let job = archives::for_download(context, &me, &id).await?;
             let source = Source::Blob(store.clone(), job.blob());
             return Ok(Self::new(source, job.file_name(), "application/zip", job.status.bytes));
         }
@@ -111,6 +111,7 @@ impl Download {
         Ok(Self { signable: Some((names, side)), ..opened })
     }
     /// Opens a path below [`cdn::PATH_PREFIX`]. Fails with `invalid_signature` or `url_expired`.
+    #[cluster::boxed]
     async fn open_signed(context: &Context, store: &FileStore, path: &str) -> Result<Self, Failure> {
         let not_found = || Failure::named(code::FILE_NOT_FOUND);
         let cdn = store.options().cdn.as_ref().ok_or_else(not_found)?;
@@ -153,7 +154,7 @@ impl Download {
         let store = context.files.store().ok_or_else(not_found)?;
 
         if let Some(path) = address.strip_prefix(cdn::PATH_PREFIX) {
-            return Box::pin(Self::open_signed(context, store, path)).await;
+            return Self::open_signed(context, store, path).await;
         }
         if let Some(path) = address.strip_prefix(photos::PATH_PREFIX) {
             let (blob, size) = photos::find(context, store, path).await?.ok_or_else(not_found)?;

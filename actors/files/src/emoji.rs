@@ -51,7 +51,7 @@ pub async fn add(context: &Context, workspace: &WorkspaceId, encoded: &str) -> R
     let folder = folder(workspace, &id);
     let blob = format!("{folder}/{format}");
     store.blobs.keep(&blob, bytes.into()).await?;
-    if let Err(failure) = Box::pin(scan::check_photo(context, store, &blob)).await {
+    if let Err(failure) = scan::check_photo(context, store, &blob).await {
         store.blobs.remove(&folder).await?;
         return Err(failure);
     }

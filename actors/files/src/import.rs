@@ -123,7 +123,7 @@ pub async fn advance(
         && (linked.is_some() || shown.iter().any(|file| file.id == id.as_str()))
         && let Some(kept) = access::stored_metadata(context, &link.workspace, &id).await?
     {
-        Box::pin(link.attach(context, store, &id, kept)).await?;
+        link.attach(context, store, &id, kept).await?;
         return Ok(if linked.is_some() { Progress::Attached } else { Progress::Known });
     }
 
@@ -140,7 +140,7 @@ pub async fn advance(
     Box::pin(quota::check(context, &link.workspace, &owner, linked.size, None)).await?;
 
     if is_in_archive {
-        let upload = Box::pin(link.begin(context, &owner, &linked)).await?;
+        let upload = link.begin(context, &owner, &linked).await?;
         let is_added = Pipeline::of(store).transfers.add(link, Transfer::Receiving(Box::new(upload)));
         return Ok(if is_added { Progress::Wanted } else { Progress::Downloading });
     }
@@ -254,6 +254,7 @@ impl Link {
         Ok(members.await?.rows.pop().map(|(user, _)| user))
     }
 
+    #[cluster::boxed]
     async fn begin(&self, context: &Context, owner: &UserId, linked: &File) -> Result<FileUpload, Failure> {
         let File { name, title, filetype, alt_text, .. } = linked.clone();
         let metadata = UploadMetadata { name, title, filetype, alt_text };
@@ -283,7 +284,7 @@ impl Link {
             return Err(Failure::named(code::FILE_IS_PAGE));
         }
 
-        let mut upload = Box::pin(self.begin(context, owner, linked)).await?;
+        let mut upload = self.begin(context, owner, linked).await?;
         while let Some(piece) =
             context.host.timeout(STALL_TIMEOUT, remote.pieces.next()).await.map_err(|_| stalled())?
         {
@@ -333,6 +334,7 @@ impl Link {
     }
 
     /// Shows the stored file in place of the link, and gives the conversation's members access to it.
+    #[cluster::boxed]
     async fn attach(
         &self,
         context: &Context,

@@ -26,7 +26,7 @@ pub async fn resume(
     let mut used = BTreeSet::new();
     for (id, file) in &inventory.files {
         used.extend([id.as_str(), file.stored_under.as_str()]);
-        Box::pin(content::restore_references(context, workspace, id, file)).await?;
+        content::restore_references(context, workspace, id, file).await?;
         if file.scan() == FileScan::Pending || id.created_us() >= since_us {
             Box::pin(pipeline::restart(context, workspace, id)).await?;
         }

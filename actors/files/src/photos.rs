@@ -80,7 +80,7 @@ async fn from_upload(
     if reading.size > UPLOAD_BYTES_MAX {
         return Err(Failure::named(code::TOO_LARGE));
     }
-    Box::pin(super::scan::check_photo(context, store, &blob)).await?;
+    super::scan::check_photo(context, store, &blob).await?;
 
     let images = {
         let _worker = Pipeline::of(store).thumbnails.worker().await;

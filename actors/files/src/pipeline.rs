@@ -119,7 +119,7 @@ pub async fn prepare(
     store.blobs.rename(&arrived.bytes, &names.original()).await?;
     file.url = upload::private_url(context, &names, &file.name);
     if options.deduplicate && !file.sha256.is_empty() {
-        match Box::pin(content::find_holder(context, store, workspace, id, &file)).await {
+        match content::find_holder(context, store, workspace, id, &file).await {
             Ok(Some(holder)) => {
                 metrics::counter!("waggle_file_deduplicated_bytes_total").increment(file.size);
                 file.stored_under = holder.to_string();
@@ -189,7 +189,7 @@ pub async fn start(
     if has_work(store.options(), file) {
         submit(context, store, (workspace.clone(), id.clone()), Origin::Upload);
     }
-    Box::pin(content::discard_duplicate(context, store, workspace, id, file)).await?;
+    content::discard_duplicate(context, store, workspace, id, file).await?;
     let names = BlobNames::new(workspace, id);
     for record in [names.request_record(), names.arrival_record()] {
         store.blobs.remove(&record).await?;

@@ -61,6 +61,7 @@ pub async fn try_scanner(store: &FileStore) -> Option<Result<Verdict, ScanError>
 }
 
 /// Scans an uploaded profile photo while its caller waits. Does nothing without a scanner.
+#[cluster::boxed]
 pub(super) async fn check_photo(context: &Context, store: &FileStore, blob: &str) -> Result<(), Failure> {
     if store.options().scanner.is_none() {
         return Ok(());

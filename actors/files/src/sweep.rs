@@ -46,6 +46,7 @@ struct Sweep {
 
 impl Sweep {
     /// Claims the current interval, and removes the earlier claims. Returns false if another gateway has it.
+    #[cluster::boxed]
     async fn claim(&self) -> Result<bool, Refusal> {
         let context = &self.context;
         let rows = Rows::sweeps();
@@ -71,7 +72,7 @@ impl Work for Sweep {
         }
         // If the claim fails, the disk may be full. The sweep then makes room, and a second one does no harm.
         let needs_claim = self.context.placement.is_clustered() && !self.is_unfinished;
-        if needs_claim && matches!(Box::pin(self.claim()).await, Ok(false)) {
+        if needs_claim && matches!(self.claim().await, Ok(false)) {
             return Ok(Next::AsScheduled);
         }
         self.is_unfinished = true;
@@ -118,7 +119,7 @@ pub async fn sweep(context: &Context, store: &FileStore) -> Result<usize, SweepE
                 }
                 (Some(kept), None) => {
                     let file = kept.file.unwrap_or_default();
-                    Box::pin(content::discard_duplicate(context, store, &workspace, &id, &file)).await?;
+                    content::discard_duplicate(context, store, &workspace, &id, &file).await?;
                 }
             }
         }

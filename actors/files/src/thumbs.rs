@@ -69,6 +69,7 @@ pub async fn add(
 }
 
 /// Like [`add`], for the file's job, which waits for a worker and for memory.
+#[cluster::boxed]
 pub(super) async fn add_for_job(
     job: &JobRecord<'_>,
     names: &BlobNames,

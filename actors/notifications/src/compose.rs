@@ -64,6 +64,7 @@ fn name_of(row: &UserRow) -> String {
 }
 
 /// Returns a conversation's name for a recipient. One that they cannot see looks like one that does not exist.
+#[cluster::boxed]
 async fn conversation_name(
     context: &Context,
     log: &LogId,
@@ -121,7 +122,7 @@ async fn show(
         if let Entry::Vacant(entry) = names.entry(format!("#{id}")) {
             let log = Context::conversation(workspace, &id);
             entry.insert(match lookups.next() {
-                Some(_) => Box::pin(conversation_name(context, &log, recipient)).await?,
+                Some(_) => conversation_name(context, &log, recipient).await?,
                 None => id.to_string(),
             });
         }

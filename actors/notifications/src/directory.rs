@@ -132,6 +132,7 @@ pub(super) async fn refresh(
 }
 
 /// Enters the settings of all users of a workspace.
+#[cluster::boxed]
 pub(super) async fn complete(context: &Context, workspace: &WorkspaceId) -> Result<(), Refusal> {
     let users = context.all_users(workspace).await?;
     for page in users.chunks(READ_ROWS_MAX) {

@@ -138,7 +138,7 @@ impl Notifier {
             && let Some(What::NotificationQueue(queue)) = &left.what
             && let Some(this) = Self::of(context)
         {
-            context.host.spawn("notify", Box::pin(sender::run(this, log.clone(), id.clone(), queue.clone())));
+            context.host.spawn("notify", sender::run(this, log.clone(), id.clone(), queue.clone()));
         }
     }
 
@@ -199,7 +199,7 @@ fn now_us(context: &Context) -> Micros {
 async fn cluster_secret(context: &Context) -> Result<String, Refusal> {
     let mut random = [0; 32];
     context.host.entropy().fill(&mut random);
-    Box::pin(logs::cluster_value(context, SECRET_ITEM_ID, hex::encode(random))).await
+    logs::cluster_value(context, SECRET_ITEM_ID, hex::encode(random)).await
 }
 
 /// Makes a workspace carry the secret of its first home, so that its push subscriptions and unsubscribe links work in

@@ -92,6 +92,7 @@ pub(super) async fn set(context: &Context, log: &LogId, id: &str, value: String)
 }
 
 /// Returns a value that all nodes share. The first proposal that is stored becomes the value, and never changes.
+#[cluster::boxed]
 pub(super) async fn cluster_value(context: &Context, id: &str, proposal: String) -> Result<String, Refusal> {
     let log = named(&WorkspaceId::parse(CLUSTER).expect("the constant is a valid id"), "CLUSTER");
     if let Some(value) = context.value(&log, id).await? {

@@ -67,6 +67,7 @@ struct Attempt<'a> {
 }
 
 /// Makes the attempt for a queue that a timer has just leased.
+#[cluster::boxed]
 pub(super) async fn run(notifier: Notifier, log: LogId, id: String, queue: NotificationQueue) {
     let shared = &*notifier.0;
     let medium = medium(&id);

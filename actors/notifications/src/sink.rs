@@ -107,8 +107,7 @@ impl NotificationSink {
             return Ok(None);
         }
         let load = || async move {
-            let stored =
-                Box::pin(logs::cluster_value(self.context(), "mail_since", self.started_us.to_string()));
+            let stored = logs::cluster_value(self.context(), "mail_since", self.started_us.to_string());
             Ok::<Micros, Refusal>(stored.await?.parse().unwrap_or(self.started_us))
         };
         Ok(Some(*self.mail_since_us.get_or_try_init(load).await?))
@@ -175,7 +174,7 @@ impl NotificationSink {
     ) -> Result<(), Refusal> {
         // Only email reaches users whose settings predate the directory. Subscribing a device enters them.
         if mail_since_us.is_some() && !directory.is_complete {
-            Box::pin(directory::complete(self.context(), &workspace)).await?;
+            directory::complete(self.context(), &workspace).await?;
             directory = Arc::new(Directory::read(self.context(), &workspace, 0).await?);
         }
         let mut work = Vec::new();

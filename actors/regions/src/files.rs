@@ -102,6 +102,7 @@ async fn ends(context: &Context, workspace: &WorkspaceId) -> Result<Option<(Stor
 }
 
 /// Notices a file storage that has been emptied, and fails if another region shares it.
+#[cluster::boxed]
 pub(crate) async fn check_storage(context: &Context) -> Result<()> {
     let Some(storage) = context.router.extensions().get::<Storage>() else { return Ok(()) };
     storage.check_exclusive().await

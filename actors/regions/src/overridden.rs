@@ -32,6 +32,7 @@ impl Region {
     }
 
     /// Returns at most one sentence about the workspaces, and one about the default for new ones.
+    #[cluster::boxed]
     pub(crate) async fn lost_protection(&self) -> Vec<String> {
         let described = self.describe_overridden().await;
         described

@@ -44,21 +44,19 @@ pub(crate) fn register(region: &Region) {
         region.replication.services().register(service, move |_, request: Bytes| {
             let own = own.clone();
             Box::pin(async move {
-                Box::pin(own.serve(service, &request))
-                    .await
-                    .map(Bytes::from)
-                    .map_err(|error| error.to_string())
+                own.serve(service, &request).await.map(Bytes::from).map_err(|error| error.to_string())
             })
         });
     }
 }
 
 impl Region {
+    #[cluster::boxed]
     async fn serve(&self, service: &str, request: &[u8]) -> Result<Vec<u8>, JobError> {
         let response = match service {
-            TAILS_SERVICE => return Box::pin(recovery::answer(&self.context, request)).await,
+            TAILS_SERVICE => return recovery::answer(&self.context, request).await,
             FIND_SERVICE => self.answer_find(&serde_json::from_slice::<String>(request)?).await?,
-            _ => Box::pin(self.answer(serde_json::from_slice(request)?)).await?,
+            _ => self.answer(serde_json::from_slice(request)?).await?,
         };
         Ok(response.to_string().into_bytes())
     }
@@ -68,6 +66,7 @@ impl Region {
         Ok(found.map(|(id, _)| id.to_string()).into())
     }
 
+    #[cluster::boxed]
     async fn answer(&self, request: Request) -> Result<Value, JobError> {
         let store = &**self.replication.store();
         match request {

@@ -64,7 +64,7 @@ impl Replication {
         loop {
             let answer = self.call(from, PULL, cursor.clone().into()).await?;
             let Changes { records, next, more, greeting } = from_json(&answer)?;
-            Box::pin(self.note_greeting(from, greeting)).await?;
+            self.note_greeting(from, greeting).await?;
             if !records.is_empty() {
                 Box::pin(self.adopt(records)).await?;
                 cursor = to_json(&next);
@@ -99,7 +99,7 @@ impl Replication {
             let own = self.current(keys).await?;
             let theirs: Records = from_json(&self.call(to, PUBLISH, to_json(&own).into()).await?)?;
             if !own.iter().all(|(key, own)| theirs.get(key).is_some_and(|theirs| theirs.is_same_as(own))) {
-                Box::pin(self.break_ties(own, &theirs)).await?;
+                self.break_ties(own, &theirs).await?;
                 Box::pin(self.adopt(theirs)).await?;
                 let why = format!("region {to} has a newer home record, which now applies here too");
                 return Err(StoreError::Unavailable(why));
@@ -115,6 +115,7 @@ impl Replication {
     }
 
     /// Raises the versions that this home has given to two different records, because its store went back in between.
+    #[cluster::boxed]
     async fn break_ties(&self, own: Records, theirs: &Records) -> Result<()> {
         let mut changes = Vec::new();
         for (key, own) in own.into_iter().filter(|(_, own)| own.home == *self.region()) {

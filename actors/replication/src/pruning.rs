@@ -45,6 +45,7 @@ fn parse_key(key: &str) -> Option<(WorkspaceId, LogId)> {
 }
 
 impl Replication {
+    #[cluster::boxed]
     pub(crate) async fn prune(self, log: LogId, pruning: Pruning) -> Result<usize> {
         if let Some(workspace) = workspace_of(&log)
             && let Some(record) = self.record(&workspace).await?

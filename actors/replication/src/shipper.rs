@@ -241,7 +241,7 @@ impl Replication {
 
             let waiters = take(&mut round.waiters);
             let confirmed = shipper.with(&log, |progress| progress.confirmed);
-            let outcome = Box::pin(self.run_round(&workspace, &log, round)).await;
+            let outcome = self.run_round(&workspace, &log, round).await;
             let is_done = self.end_round(&workspace, &log, &outcome);
             waiters.into_iter().for_each(|waiter| _ = waiter.send(outcome.clone()));
 
@@ -280,6 +280,7 @@ impl Replication {
         is_done
     }
 
+    #[cluster::boxed]
     async fn run_round(&self, workspace: &WorkspaceId, log: &LogId, round: Round) -> Result<Outcome> {
         let Some(record) = self.record(workspace).await? else { return Ok(Outcome::NotShipped) };
         let Some(standby) = self.ships_to(&record) else { return Ok(Outcome::NotShipped) };

@@ -97,6 +97,7 @@ impl Replication {
     }
 
     /// Notes a peer's store, and renews this region's id if the peer has seen a later state of it.
+    #[cluster::boxed]
     pub(crate) async fn note_greeting(&self, peer: &RegionId, greeting: Greeting) -> Result<()> {
         let key = contact_note(peer);
         let seen = greeting.contact.peer_count;

@@ -192,10 +192,10 @@ impl Wrapper for ReplicatedStore {
     }
 
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize> {
-        Box::pin(self.0.clone().prune(log.clone(), Pruning { before_us, buckets_kept: Some(keep as u64) }))
+        self.0.clone().prune(log.clone(), Pruning { before_us, buckets_kept: Some(keep as u64) })
     }
 
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {
-        Box::pin(self.0.clone().prune(log.clone(), Pruning { before_us, buckets_kept: None }))
+        self.0.clone().prune(log.clone(), Pruning { before_us, buckets_kept: None })
     }
 }

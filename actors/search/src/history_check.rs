@@ -82,7 +82,7 @@ impl CheckedIndex {
                 if is_shared && !router.is_local(Router::slot(&log_id())) {
                     // Reporting its status makes that node check the mark.
                     Box::pin(control.run("status")).await;
-                } else if !consumer.status().is_paused && Box::pin(self.rebuild(&control)).await {
+                } else if !consumer.status().is_paused && self.rebuild(&control).await {
                     router.host().sleep(REBUILD_INTERVAL).await;
                 }
                 router.host().sleep(RETRY_DELAY).await;
@@ -92,6 +92,7 @@ impl CheckedIndex {
 
     /// Empties the index if it has a wrong mark, and makes its writers fill it. Returns whether it was emptied. It
     /// pauses no node, because a crash would leave them paused.
+    #[cluster::boxed]
     async fn rebuild(&self, control: &Control) -> bool {
         let on_writers = async |step: &str| {
             if self.inner.is_shared() {

@@ -140,7 +140,7 @@ impl Search {
             }
         }
 
-        let is_partial = Box::pin(scan(scope, generation, &to_scan, condition, &mut unindexed)).await?;
+        let is_partial = scan(scope, generation, &to_scan, condition, &mut unindexed).await?;
         let source = if is_partial {
             "partial"
         } else if to_scan.is_empty() {
@@ -232,6 +232,7 @@ impl Indexing {
 }
 
 /// Adds the matches among the newest messages of these conversations. Returns whether older messages were left out.
+#[cluster::boxed]
 async fn scan(
     scope: &Searchable<'_>,
     generation: Generation,

@@ -125,11 +125,11 @@ impl Doctor {
     async fn apply(self, node: &Node) -> Result<Report, AdminError> {
         let examiner = node.context.router.extensions().get::<Arc<dyn Examiner>>();
         let examined = OptionFuture::from(examiner.as_ref().map(|examiner| examiner.examine(node)));
-        let store = Box::pin(check_store(node));
-        let files = Box::pin(check_files(node));
-        let pipeline = Box::pin(check_pipeline(node));
+        let store = check_store(node);
+        let files = check_files(node);
+        let pipeline = check_pipeline(node);
         let (examined, store, files, pipeline, health) =
-            join5(examined, store, files, pipeline, Box::pin(check_health(node))).await;
+            join5(examined, store, files, pipeline, check_health(node)).await;
 
         let mut findings = examined.unwrap_or_default();
         findings.extend([
@@ -151,6 +151,7 @@ impl Doctor {
     }
 }
 
+#[cluster::boxed]
 async fn check_store(node: &Node) -> Finding {
     let remedy = "Read the node's log, and run `waggle admin store check`";
     match node.context.host.timeout(READ_TIMEOUT, StoreIdentity::read(&*node.context.store)).await {
@@ -162,6 +163,7 @@ async fn check_store(node: &Node) -> Finding {
     }
 }
 
+#[cluster::boxed]
 async fn check_files(node: &Node) -> Finding {
     const CHECK: &str = "files";
     let Some(storage) = CheckedStorage::of(&node.context) else {
@@ -205,6 +207,7 @@ async fn check_files(node: &Node) -> Finding {
 }
 
 /// Checks the virus scanner and the CDN, if they are set.
+#[cluster::boxed]
 async fn check_pipeline(node: &Node) -> Vec<Finding> {
     const SCANNER: &str = "scanner";
     let mut findings = Vec::new();
@@ -226,6 +229,7 @@ async fn check_pipeline(node: &Node) -> Vec<Finding> {
 }
 
 /// Returns the issues and warnings of `cluster health`. Most of them contain their own remedy.
+#[cluster::boxed]
 async fn check_health(node: &Node) -> Vec<Finding> {
     let finding = |status: Status, Sentence { topic, text }: Sentence| {
         let (check, page) = match topic {

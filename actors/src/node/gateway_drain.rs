@@ -52,7 +52,7 @@ impl GatewayDrain {
     async fn watch(self, gateway: Gateway) {
         loop {
             gateway.disconnects().wait_for_mass_disconnect().await;
-            match Box::pin(self.request()).await {
+            match self.request().await {
                 Ok(()) => {
                     metrics::counter!("waggle_mass_disconnects_total", "drained" => "true").increment(1);
                     tracing::warn!(
@@ -71,6 +71,7 @@ impl GatewayDrain {
     }
 
     /// Asks members in turn, starting with this node if it is one, until one confirms the drain.
+    #[cluster::boxed]
     async fn request(&self) -> Result<(), String> {
         let view = self.access.view.cluster();
         let me = self.context.router.me();

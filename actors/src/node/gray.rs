@@ -98,6 +98,7 @@ fn stored_orders(layout: &Layout) -> StoredOrders {
 }
 
 /// Stores an automatic order. If that fails, the next round decides again.
+#[cluster::boxed]
 async fn give_order(context: &Context, access: &ClusterAccess, action: Action, gray: &[GrayCell]) {
     let origin = DrainOrigin::Automatic;
     let (name, order) = match action {
@@ -183,7 +184,7 @@ async fn drain_automatically(context: Context, access: ClusterAccess) {
         let verdicts = verdicts(&view, &reports, &gray);
         let orders = stored_orders(view.layout());
         if let Some(action) = state.round(host.monotonic(), &verdicts, &orders) {
-            Box::pin(give_order(&context, &access, action, &gray)).await;
+            give_order(&context, &access, action, &gray).await;
         }
     }
 }

@@ -193,7 +193,7 @@ impl Node {
             host.tick(CHECK_INTERVAL).await;
             match &self.cluster {
                 Some(access) => {
-                    let full_store = Box::pin(full_store(access)).await;
+                    let full_store = full_store(access).await;
                     checks.lock().full_store = full_store;
                 }
                 // The read also shows whether another node has taken slots.
@@ -326,6 +326,7 @@ impl Node {
 }
 
 /// Returns the store node, if it is connected and reports a full disk.
+#[cluster::boxed]
 async fn full_store(access: &ClusterAccess) -> Option<NodeId> {
     let store = access.rpc.peers().into_keys().find(|peer| access.rpc.roles(peer).has(Role::Store))?;
     let stats: FactsAnswer = access.call(&store, NODE_STATS_SERVICE, FactsCall {}).await?;

@@ -74,7 +74,7 @@ pub(crate) async fn decide(
 
         // The directory may have deleted this account and created another one for the person's return.
         let successor = if users::is_deleted(tenant, user).await? {
-            Box::pin(by_existing_account(tenant, claims)).await?
+            by_existing_account(tenant, claims).await?
         } else {
             None
         };
@@ -82,7 +82,7 @@ pub(crate) async fn decide(
         return Ok(successor.unwrap_or_else(|| Decision::Refuse(Denial::Inactive(user.clone()))));
     }
 
-    Ok(match Box::pin(by_existing_account(tenant, claims)).await? {
+    Ok(match by_existing_account(tenant, claims).await? {
         Some(decision) => decision,
         None => may_create(settings, claims).map_or_else(Decision::Refuse, |()| Decision::Create(linked)),
     })
@@ -90,6 +90,7 @@ pub(crate) async fn decide(
 
 /// Decides by an account that has the identity's id or address, if there is one. An unverified address links nothing,
 /// but it does prevent a second account.
+#[cluster::boxed]
 async fn by_existing_account(tenant: Tenant<'_>, claims: &Claims) -> Result<Option<Decision>, Failure> {
     let Tenant { context, workspace } = tenant;
     let known = users::find_for_identity(tenant, &claims.stable_ids(), claims.verified_email()).await?;

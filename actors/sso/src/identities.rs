@@ -110,10 +110,11 @@ pub(crate) async fn link(
     identity: &Identity,
     verb: &str,
 ) -> Result<(), Failure> {
-    Box::pin(link_as(context, person, identity, (person.1.as_str(), actors_audit::VIA_USER), verb)).await
+    link_as(context, person, identity, (person.1.as_str(), actors_audit::VIA_USER), verb).await
 }
 
 /// Like [`link`], with the audit entry's `who` and `via`.
+#[cluster::boxed]
 pub(crate) async fn link_as(
     context: &Context,
     person: Person<'_>,

@@ -111,6 +111,7 @@ pub(crate) fn authorization_url(
 }
 
 /// Exchanges a code for an ID token, and checks its signature, issuer, audience, expiry and nonce.
+#[cluster::boxed]
 pub(crate) async fn redeem(
     context: &Context,
     settings: &Settings,
@@ -118,7 +119,7 @@ pub(crate) async fn redeem(
     code: &str,
 ) -> Result<Answer, String> {
     let (metadata, keys) = Box::pin(discover(context, &settings.issuer)).await?;
-    let tokens = Box::pin(exchange(context, settings, &metadata, flow, code)).await;
+    let tokens = exchange(context, settings, &metadata, flow, code).await;
     let tokens = tokens.map_err(|why| format!("its token endpoint failed: {why}"))?;
 
     let algorithms = listed(&metadata.id_token_signing_alg_values_supported, "RS256");
@@ -143,6 +144,7 @@ pub(crate) async fn redeem(
 }
 
 /// Returns the response of the token endpoint.
+#[cluster::boxed]
 async fn exchange(
     context: &Context,
     settings: &Settings,

@@ -223,10 +223,10 @@ async fn route(
         ("POST", "", Kind::Group) => (201, Box::pin(groups::create(tenant, body)).await?),
         ("GET", _, Kind::User) => (200, Box::pin(users::get(tenant, id)).await?),
         ("GET", _, Kind::Group) => (200, Box::pin(groups::get(tenant, id)).await?),
-        ("PUT" | "PATCH", _, Kind::User) => (200, Box::pin(users::change(tenant, id, change)).await?),
-        ("PUT" | "PATCH", _, Kind::Group) => (200, Box::pin(groups::change(tenant, id, change)).await?),
-        ("DELETE", _, Kind::User) => (204, Box::pin(users::delete(tenant, id)).await?.into()),
-        ("DELETE", _, Kind::Group) => (204, Box::pin(groups::delete(tenant, id)).await?.into()),
+        ("PUT" | "PATCH", _, Kind::User) => (200, users::change(tenant, id, change).await?),
+        ("PUT" | "PATCH", _, Kind::Group) => (200, groups::change(tenant, id, change).await?),
+        ("DELETE", _, Kind::User) => (204, users::delete(tenant, id).await?.into()),
+        ("DELETE", _, Kind::Group) => (204, groups::delete(tenant, id).await?.into()),
         _ => return Err(wrong_method()),
     };
     Ok(Response { status, body: query.project(resource) })

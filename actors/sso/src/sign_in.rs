@@ -57,21 +57,17 @@ pub async fn call(
 ) -> Result<(Object, CookieChange), Failure> {
     let answer = match request.action {
         action if !ACTIONS.contains(&action) => return Err(Failure::named(code::NOT_FOUND)),
-        "sso/info" => Box::pin(info(context, request)).await?,
-        "sso/start" => {
-            Box::pin(start(context, request)).await.inspect_err(|why| log_refusal(request, why))?
-        }
+        "sso/info" => info(context, request).await?,
+        "sso/start" => start(context, request).await.inspect_err(|why| log_refusal(request, why))?,
         "sso/finish" => {
-            return Box::pin(finish(accounts, context, request))
-                .await
-                .inspect_err(|why| log_refusal(request, why));
+            return finish(accounts, context, request).await.inspect_err(|why| log_refusal(request, why));
         }
-        "sso/test/start" => Box::pin(trial::start(context, request)).await?,
-        "sso/test/finish" => Box::pin(trial::finish(context, request)).await?,
+        "sso/test/start" => trial::start(context, request).await?,
+        "sso/test/finish" => trial::finish(context, request).await?,
         "sso/ldap/link" => Box::pin(ldap::sign_in::link(accounts, context, request)).await?,
-        "sso/ldap/status" => Box::pin(ldap::sign_in::status(context, request)).await?,
-        "sso/status" => Box::pin(status(context, request)).await?,
-        "sso/link" => Box::pin(start_linking(accounts, context, request)).await?,
+        "sso/ldap/status" => ldap::sign_in::status(context, request).await?,
+        "sso/status" => status(context, request).await?,
+        "sso/link" => start_linking(accounts, context, request).await?,
         "sso/unlink" => Box::pin(unlink(context, request)).await?,
         _ => return Err(Failure::named(code::NOT_FOUND)),
     };
@@ -114,6 +110,7 @@ fn describe(settings: Option<&Settings>) -> Value {
 }
 
 /// Tells the sign-in page whether to show the button.
+#[cluster::boxed]
 async fn info(context: &Context, request: &Request<'_>) -> Result<Value, Failure> {
     Ok(match actors_accounts::find_workspace(context, request.text("workspace").trim()).await? {
         Some(workspace) => describe(settings::read(context, &workspace).await?.as_ref()),
@@ -121,6 +118,7 @@ async fn info(context: &Context, request: &Request<'_>) -> Result<Value, Failure
     })
 }
 
+#[cluster::boxed]
 async fn status(context: &Context, request: &Request<'_>) -> Result<Value, Failure> {
     let call = Box::pin(signed_in(context, request)).await?;
     let Some(settings) = settings::read(context, call.workspace()).await? else { return Ok(describe(None)) };
@@ -130,12 +128,14 @@ async fn status(context: &Context, request: &Request<'_>) -> Result<Value, Failu
     Ok(answer)
 }
 
+#[cluster::boxed]
 async fn start(context: &Context, request: &Request<'_>) -> Result<Value, Failure> {
     let workspace = actors_accounts::find_workspace(context, request.text("workspace").trim()).await?;
     begin(context, workspace.ok_or_else(not_configured)?, request.text("ticket")).await
 }
 
 /// Starts an attempt that links the caller's account. A link outlasts the session, so it needs the password.
+#[cluster::boxed]
 async fn start_linking(
     accounts: &Accounts,
     context: &Context,
@@ -204,6 +204,7 @@ pub(crate) async fn resume(context: &Context, request: &Request<'_>) -> Result<(
 }
 
 /// Asks the provider who has signed in.
+#[cluster::boxed]
 pub(crate) async fn redeem(
     context: &Context,
     request: &Request<'_>,
@@ -219,10 +220,11 @@ pub(crate) async fn redeem(
     let busy =
         |_| Failure::named(code::RATELIMITED).with(CAUSE, "too many sign-ins are waiting for providers");
     let _permit = exchanges.0.try_acquire().map_err(busy)?;
-    let answer = Box::pin(provider::redeem(context, settings, flow, &request.text("code"))).await;
+    let answer = provider::redeem(context, settings, flow, &request.text("code")).await;
     answer.map_err(|why| provider_failed(&why))
 }
 
+#[cluster::boxed]
 async fn finish(
     accounts: &Accounts,
     context: &Context,
@@ -232,7 +234,7 @@ async fn finish(
     let workspace = &flow.workspace;
     accounts.count_attempt(context, &request.text("state"), request.address)?;
 
-    let answer = Box::pin(redeem(context, request, &settings, &flow)).await?;
+    let answer = redeem(context, request, &settings, &flow).await?;
     if let Some(why) = &answer.user_info_error {
         tracing::info!(%workspace, why, "cannot use the provider's UserInfo; continuing with the ID token");
     }
@@ -240,7 +242,7 @@ async fn finish(
     let claims = answer.claims();
     let identity = Identity::new(&settings.issuer, &claims.subject);
     let (user, has_session) = match flow.ticket.as_str() {
-        "" => (Box::pin(account_for(context, workspace, &settings, &identity, &claims)).await?, false),
+        "" => (account_for(context, workspace, &settings, &identity, &claims).await?, false),
         ticket => Box::pin(tickets::check(context, workspace, ticket)).await?,
     };
     if !context.store.user(workspace, &user).await?.is_some_and(|row| people::may_sign_in(&row)) {
@@ -249,7 +251,7 @@ async fn finish(
 
     flow.use_up(context, &user).await?;
     if !flow.ticket.is_empty() {
-        Box::pin(link_by_ticket(context, (workspace, &user), &identity)).await?;
+        link_by_ticket(context, (workspace, &user), &identity).await?;
     }
     Box::pin(aliases::remember(Tenant { context, workspace }, &user, &settings.issuer, &claims)).await?;
 
@@ -259,6 +261,7 @@ async fn finish(
     Box::pin(actors_accounts::admit(context, request, (workspace, &user), "sso")).await
 }
 
+#[cluster::boxed]
 async fn link_by_ticket(context: &Context, person: Person<'_>, identity: &Identity) -> Result<(), Failure> {
     let to = tickets::address(context, person).await?;
     tickets::use_up(context, person).await?;
@@ -272,6 +275,7 @@ async fn link_by_ticket(context: &Context, person: Person<'_>, identity: &Identi
 }
 
 /// Returns the linked account, or links an unused one that the directory has created, or creates one.
+#[cluster::boxed]
 async fn account_for(
     context: &Context,
     workspace: &WorkspaceId,
@@ -300,11 +304,12 @@ async fn account_for(
                 .with("user", denial.user().map(UserId::as_str)));
         }
     };
-    Box::pin(create_account(context, (workspace, &user), identity, claims, "sso.account.created")).await?;
+    create_account(context, (workspace, &user), identity, claims, "sso.account.created").await?;
     Ok(user)
 }
 
 /// Creates the account of an identity, and audits that under `verb`.
+#[cluster::boxed]
 pub(crate) async fn create_account(
     context: &Context,
     person: Person<'_>,

@@ -64,7 +64,7 @@ pub(crate) async fn finish(context: &Context, request: &Request<'_>) -> Result<V
         Ok(resumed) => resumed,
         Err(failure) => return refused(failure),
     };
-    let answer = match Box::pin(sign_in::redeem(context, request, &settings, &flow)).await {
+    let answer = match sign_in::redeem(context, request, &settings, &flow).await {
         Ok(answer) => answer,
         Err(failure) => return refused(failure),
     };

@@ -106,6 +106,7 @@ fn parse_topic(name: &[u8]) -> Option<u64> {
 struct Connection(MultiplexedConnection);
 
 impl Connection {
+    #[cluster::boxed]
     async fn send(&mut self, requests: &[Request]) -> Result<Vec<i64>, JobError> {
         let mut batch = redis::Pipeline::with_capacity(requests.len());
         for request in requests {
@@ -131,6 +132,6 @@ impl Connection {
 
 impl BusConnection for Connection {
     fn execute<'a>(&'a mut self, requests: &'a [Request]) -> BoxFuture<'a, Result<Vec<i64>, JobError>> {
-        Box::pin(self.send(requests))
+        self.send(requests)
     }
 }

@@ -99,7 +99,7 @@ pub(crate) async fn copy_after(
     let parts: Vec<Part> = heads.into_iter().map(|(log, _)| Part::Log(log)).chain([Part::Shared]).collect();
 
     start_stage(progress, "reading logs", parts.len() as u64);
-    let digests = stream::iter(&parts).map(|part| Box::pin(check_source(source.store(), part, progress)));
+    let digests = stream::iter(&parts).map(|part| check_source(source.store(), part, progress));
     let digests: Vec<Digest> = digests.buffered(CONCURRENT_PARTS).try_collect().await?;
     source.check_complete(&digests).await?;
     let rows = digests.iter().map(|digest| digest.rows).sum();
@@ -111,18 +111,18 @@ pub(crate) async fn copy_after(
     // The target gets an identity of its own.
     work.retain(|(part, _)| **part != Part::Log(identity::log_id()));
     if let Some(store) = target.with_audit_log().await? {
-        Box::pin(audit::merge(host, source.store(), store)).await?;
+        audit::merge(host, source.store(), store).await?;
         work.retain(|(part, _)| **part != Part::Log(audit_log::log_id()));
     }
     let copies = stream::iter(work);
-    let copies = copies.map(|(part, digest)| Box::pin(copy_part(ends, (part, digest), is_resumed, progress)));
+    let copies = copies.map(|(part, digest)| copy_part(ends, (part, digest), is_resumed, progress));
     let resumed = copies
         .buffer_unordered(CONCURRENT_PARTS)
         .try_fold(0, async |sum: u64, rows: u64| Ok(sum + rows))
         .await;
 
     // A change of the source explains a failed comparison, so it is reported first.
-    Box::pin(source.check_unused(request)).await?;
+    source.check_unused(request).await?;
     ensure!(
         fingerprint(&source.store().all_heads().await?) == before,
         "{} changed during the copy, so a node is using it. Stop all nodes, and copy again to an empty target",
@@ -183,6 +183,7 @@ fn start_stage(progress: &ProgressBar, name: &'static str, length: u64) {
     progress.reset();
 }
 
+#[cluster::boxed]
 async fn check_source(source: &dyn BulkStore, part: &Part, progress: &ProgressBar) -> Result<Digest> {
     let digest = read(source, part, None).await.context("cannot read the source")?;
     ensure!(
@@ -196,6 +197,7 @@ async fn check_source(source: &dyn BulkStore, part: &Part, progress: &ProgressBa
 }
 
 /// Copies a part unless the target has it. Returns the number of rows that needed no copy.
+#[cluster::boxed]
 async fn copy_part(
     (source, target): (&dyn BulkStore, &dyn BulkStore),
     (part, expected): (&Part, Digest),

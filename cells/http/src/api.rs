@@ -117,6 +117,7 @@ fn basic_credentials(request: &Request<RequestBody>) -> Option<[(String, serde_j
 
 /// Handles a post to a URL that contains its own secret: an incoming webhook or an app's response URL. Callers of these
 /// URLs read the HTTP status.
+#[cluster::boxed]
 pub(super) async fn handle_post(
     gateway: &Gateway,
     route: Route<'_>,

@@ -316,15 +316,15 @@ async fn serve_route(
 
     match route {
         Route::Api(method) => Box::pin(api::call(gateway, method, request, id)).await,
-        Route::Webhook(_) | Route::Respond(_) => Box::pin(api::handle_post(gateway, route, request)).await,
+        Route::Webhook(_) | Route::Respond(_) => api::handle_post(gateway, route, request).await,
         Route::Rtm(_) | Route::App(_) | Route::Connect => {
             Box::pin(upgrade::upgrade(http_conn, route, &request)).await
         }
-        Route::Upload(address) => Box::pin(uploads::upload(gateway, address, request)).await,
+        Route::Upload(address) => uploads::upload(gateway, address, request).await,
         Route::File(_) | Route::PublicFile(_) | Route::WebFile(_) => {
             Box::pin(downloads::download(gateway, route, &request)).await
         }
-        Route::Authorize => Box::pin(oauth::authorize(gateway, request)).await,
+        Route::Authorize => oauth::authorize(gateway, request).await,
         Route::Unsubscribe(link) => Box::pin(crate::unsubscribe::serve(gateway, link, request)).await,
         Route::Home | Route::SignIn(_) => {
             Box::pin(web::assets::serve(gateway, web::assets::INDEX, request.headers())).await

@@ -43,6 +43,7 @@ struct Account {
 }
 
 /// Shows the consent page, or processes the user's decision and redirects back to the app.
+#[cluster::boxed]
 pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) -> HttpResponse {
     let is_answer = request.method() == Method::POST;
     let site = Site::of(gateway);
@@ -56,7 +57,7 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) 
         let question = match AuthorizationRequest::read(context, &args).await {
             Ok(question) => question,
             Err(failure) => {
-                let accounts = Box::pin(signed_in(context, &keys, "")).await;
+                let accounts = signed_in(context, &keys, "").await;
                 return error_page(language_of(context, &accounts, accepted).await, &failure.code);
             }
         };
@@ -80,7 +81,7 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) 
             Ok(url) => redirect(accepted, &url),
             Err(alert) => {
                 let preferred = shown.or(team).unwrap_or_default();
-                let accounts = Box::pin(signed_in(context, &keys, &preferred)).await;
+                let accounts = signed_in(context, &keys, &preferred).await;
                 let language = language_of(context, &accounts, accepted).await;
                 consent_page(language, &question, alert, &account_fields(language, &accounts, &query))
             }
@@ -116,6 +117,7 @@ fn choose_token(
 
 /// Returns the browser's valid sessions. The first is the one whose hash or workspace is `preferred`, or else the
 /// latest.
+#[cluster::boxed]
 async fn signed_in(context: &Context, keys: &[SessionKey], preferred: &str) -> Vec<Account> {
     let mut accounts = Vec::new();
     for key in keys {

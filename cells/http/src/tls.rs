@@ -98,10 +98,11 @@ impl Tls {
     /// Performs the handshake for a listener other than a gateway's. The caller applies the timeout.
     #[cluster::boxed]
     pub async fn accept(&self, stream: TcpStream) -> io::Result<Box<dyn Duplex>> {
-        let stream: MovableTls = Box::pin(self.handshake(stream)).await?;
+        let stream: MovableTls = self.handshake(stream).await?;
         Ok(stream as Box<dyn Duplex>)
     }
 
+    #[cluster::boxed]
     async fn handshake(&self, mut stream: TcpStream) -> io::Result<MovableTls> {
         let mut first = [0];
         if stream.peek(&mut first).await? == 1 && first != [HANDSHAKE_RECORD] {
@@ -117,7 +118,7 @@ impl Tls {
 /// Performs the handshake within `handshake_timeout_ms`, then serves the connection.
 pub(super) async fn serve(gateway: Gateway, tls: Tls, stream: TcpStream, permit: HandshakePermit) {
     let limit = Duration::from_millis(gateway.0.config.handshake_timeout_ms);
-    let handshake = gateway.0.tls_turns.run(Box::pin(tls.handshake(stream)));
+    let handshake = gateway.0.tls_turns.run(tls.handshake(stream));
     let handshake = gateway.0.host.timeout(limit, handshake).await;
     match handshake.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
         Ok(stream) => http::serve(gateway, stream, permit, false).await,

@@ -34,7 +34,7 @@ pub(super) async fn serve(gateway: &Gateway, link: &str, request: Request<Reques
         if !is_confirmed {
             return question(language);
         }
-        match Box::pin(unsubscribe::apply(context, link)).await {
+        match unsubscribe::apply(context, link).await {
             Ok(()) => notice(language, "You are unsubscribed", DONE),
             Err(_) => unconfirmed(language),
         }

@@ -66,6 +66,7 @@ impl Stream for BodyChunks {
 }
 
 /// Handles a request to an upload URL. Responds with "OK" and the size in bytes, or with an error message.
+#[cluster::boxed]
 pub(super) async fn upload(gateway: &Gateway, address: &str, request: Request<RequestBody>) -> HttpResponse {
     let Some(node) = gateway.node() else {
         return page::refusal(StatusCode::SERVICE_UNAVAILABLE, code::SERVICE_UNAVAILABLE, Some(1)).closing();

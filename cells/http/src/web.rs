@@ -74,7 +74,7 @@ pub(super) async fn call(
         let request =
             actors_accounts::Request { action, args, key, user_agent: &user_agent, address: client.limited };
         let answer = match action.strip_prefix("admin/") {
-            Some(verb) => Box::pin(administer(context, verb, &request)).await,
+            Some(verb) => administer(context, verb, &request).await,
             None if action == "workspaces" => {
                 let keys = site.session_keys(&headers);
                 let channel = request.text("channel");
@@ -106,7 +106,7 @@ pub(super) async fn call(
 
         let workspace = body.get("team").and_then(|team| team["id"].as_str()).unwrap_or_default();
         let session = (request.key.as_ref(), workspace);
-        let cookies = Box::pin(workspaces::apply(gateway, context, &site, &headers, change, session)).await;
+        let cookies = workspaces::apply(gateway, context, &site, &headers, change, session).await;
         body.insert("ok".into(), true.into());
         let mut answer = page::json(StatusCode::OK, &body.into());
         answer.headers_mut().extend(cookies);
@@ -142,6 +142,7 @@ async fn has_other_workspaces(gateway: &Gateway) -> bool {
 }
 
 /// Handles `POST /web/admin/VERB`.
+#[cluster::boxed]
 async fn administer(
     context: &Context,
     verb: &str,

@@ -70,7 +70,7 @@ impl Server {
         let (sender, response) = oneshot::channel();
         let server = self.clone();
         self.host.spawn("console", async move {
-            let handled = Box::pin(server.handle(&request)).await;
+            let handled = server.handle(&request).await;
             let _ = sender.send(handled.unwrap_or_else(|error| store_failure(&error))); // the browser may have left
             drop(permit);
         });
@@ -83,6 +83,7 @@ impl Server {
         }
     }
 
+    #[cluster::boxed]
     async fn handle(&self, request: &ConsoleRequest) -> Result<ConsoleResponse, StoreError> {
         let from =
             request.address.map_or_else(|| "a trusted address".to_owned(), |address| address.to_string());
@@ -104,7 +105,7 @@ impl Server {
                 self.known.lock().remove(&request.key);
                 ConsoleResponse::SetCookie(String::new(), Duration::ZERO)
             }
-            "run" => Box::pin(self.run(&caller(&grant, &from), &request.body)).await,
+            "run" => self.run(&caller(&grant, &from), &request.body).await,
             _ => ConsoleResponse::Refused(
                 StatusCode::NOT_FOUND,
                 code::NOT_FOUND,
@@ -113,6 +114,7 @@ impl Server {
         })
     }
 
+    #[cluster::boxed]
     async fn run(&self, caller: &Caller, body: &Value) -> ConsoleResponse {
         let verb = body["verb"].as_str().unwrap_or_default();
         let Some(command) = describe(verb).filter(|command| RIGHTS.contains(&command.right)) else {

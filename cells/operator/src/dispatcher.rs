@@ -55,13 +55,14 @@ impl Dispatcher {
         // A request for an unknown command is recorded too.
         match describe(&request.verb).map_or(Recording::Always, |command| command.recording(&request.args)) {
             Recording::Never => self.query(request).await,
-            Recording::Always if request.verb == Link::VERB => Box::pin(self.link(caller, request)).await,
+            Recording::Always if request.verb == Link::VERB => self.link(caller, request).await,
             Recording::Always => Box::pin(self.change(caller, request)).await,
-            Recording::PerSeries => Box::pin(self.change_in_series(caller, request)).await,
+            Recording::PerSeries => self.change_in_series(caller, request).await,
         }
     }
 
     /// Creates a sign-in link for the console. The link is itself an audit entry.
+    #[cluster::boxed]
     async fn link(&self, caller: &Caller, request: &Request) -> Reply {
         let target = (ConsoleAccess::new(self.service.node.context.clone()), caller.clone());
         match (define::<Link>().run)(&target, &request.args).await {
@@ -138,6 +139,7 @@ impl Dispatcher {
         reply
     }
 
+    #[cluster::boxed]
     async fn change_in_series(&self, caller: &Caller, request: &Request) -> Reply {
         let workspace = request.args["workspace"].clone();
         let series = Series { caller: caller.clone(), verb: request.verb.clone(), workspace };

@@ -66,7 +66,7 @@ pub fn start_with(
 #[doc(hidden)]
 pub async fn check_mail_login(node: &Node, config: &Config, added: &Added) -> Result<(), String> {
     let mailer = smtp::SmtpMailer::new(&node.context, config, added, &node.context.config.public_url)?;
-    Box::pin(mailer.check_login()).await.map_err(|why| one_line(&why))
+    mailer.check_login().await.map_err(|why| one_line(&why))
 }
 
 /// Shortens a server's text to one line for the log.

@@ -147,7 +147,7 @@ impl OpenSearchIndex {
 
     /// Calls an endpoint of all indexes. It names each one, so that a missing one is an error.
     async fn call_all(&self, endpoint: &str, body: String) -> Result<Value, ConsumerError> {
-        let mut names = Box::pin(self.quarters(&[])).await?.names();
+        let mut names = self.quarters(&[]).await?.names();
         names.push(self.alias.clone());
         self.check(self.send(Method::POST, &format!("{}/{endpoint}", names.join(",")), body).await?).await
     }
@@ -178,7 +178,7 @@ impl OpenSearchIndex {
         if error["type"] != "index_not_found_exception" {
             return self.error(format!("{}: {}", error["type"], error["reason"]));
         }
-        match Box::pin(self.replace_missing(error["index"].as_str().unwrap_or_default())).await {
+        match self.replace_missing(error["index"].as_str().unwrap_or_default()).await {
             Ok(()) => self.error("the index was missing and is being rebuilt"),
             Err(error) => error,
         }
@@ -377,7 +377,7 @@ impl Index for OpenSearchIndex {
     fn apply(&self, changes: Vec<Change>, cursors: Vec<(LogId, u64, u64)>) -> SinkFuture<'_, ()> {
         async move {
             let times: Vec<u64> = changes.iter().map(|change| change.us).collect();
-            let quarters = Box::pin(self.quarters(&times)).await?;
+            let quarters = self.quarters(&times).await?;
             let mut by_quarter: BTreeMap<Option<u32>, Vec<String>> = BTreeMap::new();
             for change in &changes {
                 by_quarter.entry(quarters.of(change.us)).or_default().push(change_operation(change));
@@ -443,7 +443,7 @@ impl Index for OpenSearchIndex {
         async move {
             self.delete(&self.main()).await?;
             self.create(&self.main()).await?;
-            Box::pin(self.quarters(&[])).await.map(drop)
+            self.quarters(&[]).await.map(drop)
         }
         .boxed()
     }

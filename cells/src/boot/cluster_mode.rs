@@ -128,6 +128,7 @@ pub(super) struct ClusterMembership {
 
 /// Joins the cluster, unless the node is standalone. `own_url` is the URL of the node's own listener. `store`
 /// describes the store that the node uses directly.
+#[cluster::boxed]
 pub(super) async fn join_if_clustered(
     host: &Host,
     me: &Node,

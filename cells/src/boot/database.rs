@@ -177,6 +177,7 @@ pub(super) async fn facts(
 }
 
 /// Reads the facts from the store node, and retries while that is unreachable.
+#[cluster::boxed]
 pub(super) async fn remote_facts(host: &Host, store: &dyn Store) -> Option<StoreFacts> {
     let read = || async {
         let Some(identity) = StoreIdentity::read(store).await? else { return Ok(None) };

@@ -21,6 +21,7 @@ pub(super) struct Storage {
 /// Opens the file storage of a node that serves files, backups or other storing regions. Returns `None` if it has none.
 ///
 /// A wrong bucket or key stops the start. An outage of the service does not, because messages need no files.
+#[cluster::boxed]
 pub(super) async fn open_for_node(
     host: &Host,
     config: &Config,

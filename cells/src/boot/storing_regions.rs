@@ -63,6 +63,7 @@ pub(super) async fn connect(
 
 /// Answers the storing regions, if the node is a witness. It keeps its terms in memory, because a start ends the open
 /// ones anyway.
+#[cluster::boxed]
 pub(super) async fn start_witness(host: &Host, config: &Config, me: &Node) -> Result<(), BootError> {
     if !config.node.has_role(WITNESS_ROLE) {
         return Ok(());

@@ -78,7 +78,7 @@ async fn check_until_obstacle(
     let no_key =
         || Finding::skipped(REACHED, "the store has no identity by which a node could recognise a probe");
     let prober = Prober { client, key: probe::key(node).ok_or_else(no_key)? };
-    let (arrival, response) = Box::pin(prober.arrival()).await?;
+    let (arrival, response) = prober.arrival().await?;
     let own_port = Url::parse(own_url).ok().and_then(|own| own.port_or_known_default());
     let is_direct = arrival.peer == local
         && arrival.last_forwarded == Some(CLAIMED)
@@ -121,6 +121,7 @@ fn unreachable(error: &dyn std::fmt::Display) -> Finding {
 
 impl Prober {
     /// Sends the first probe, which shows that the URL leads to this installation.
+    #[cluster::boxed]
     async fn arrival(&self) -> Result<(Arrival, Response), Finding> {
         let claimed = CLAIMED.to_string();
         let path = format!("/api/api.test?{}", self.unique_name());
@@ -199,8 +200,7 @@ impl Prober {
             ("/api/api.test", "gateway.body_bytes_max", config.gateway.body_bytes_max as u64),
             ("/upload/v1/doctor", "files.size_max", config.files.size_max),
         ];
-        let refusals =
-            join_all(limits.map(|(path, _, bytes)| Box::pin(self.refusal_of_body(path, bytes)))).await;
+        let refusals = join_all(limits.map(|(path, _, bytes)| self.refusal_of_body(path, bytes))).await;
         for ((path, setting, bytes), refusal) in limits.into_iter().zip(refusals) {
             let Some(refusal) = refusal else { continue };
             return Finding::problem(
@@ -217,6 +217,7 @@ impl Prober {
 
     /// Announces a body of this size, and sends its start. Describes the refusal, if there is one. Most proxies refuse
     /// by the announced size, and the others when they have read too much.
+    #[cluster::boxed]
     async fn refusal_of_body(&self, path: &str, bytes: u64) -> Option<String> {
         let (body, has_stopped) = start_of_body(bytes);
         let length = bytes.to_string();

@@ -62,11 +62,9 @@ impl Driver {
         write_bytes_max: Option<usize>,
     ) -> Result<Self, PrepareError> {
         let tables: Vec<_> =
-            Table::ALL.iter().map(|table| Box::pin(prepare_table(&session, keyspace, *table))).collect();
-        let registers: Vec<_> = Register::ALL
-            .iter()
-            .map(|which| Box::pin(prepare_register(&session, keyspace, *which)))
-            .collect();
+            Table::ALL.iter().map(|table| prepare_table(&session, keyspace, *table)).collect();
+        let registers: Vec<_> =
+            Register::ALL.iter().map(|which| prepare_register(&session, keyspace, *which)).collect();
         let tables = try_join_all(tables).await?.into_iter().collect();
         let registers = try_join_all(registers).await?.into_iter().collect();
         let keyspace = keyspace.to_owned();
@@ -82,6 +80,7 @@ async fn idempotent(session: &Session, text: String) -> Result<PreparedStatement
     Ok(statement)
 }
 
+#[cluster::boxed]
 async fn prepare_table(
     session: &Session,
     keyspace: &str,
@@ -99,12 +98,13 @@ async fn prepare_table(
     Ok((table, statements))
 }
 
+#[cluster::boxed]
 async fn prepare_register(
     session: &Session,
     keyspace: &str,
     register: Register,
 ) -> Result<(Register, RegisterStatements), PrepareError> {
-    let statements = match Box::pin(prepare_keyed(session, keyspace, cql::register(register))).await {
+    let statements = match prepare_keyed(session, keyspace, cql::register(register)).await {
         Err(_) if register == Register::Head => prepare_fenced_head(session, keyspace).await,
         prepared => prepared,
     };
@@ -112,9 +112,10 @@ async fn prepare_register(
 }
 
 async fn prepare_fenced_head(session: &Session, keyspace: &str) -> Result<RegisterStatements, PrepareError> {
-    Box::pin(prepare_keyed(session, keyspace, (cql::register(Register::Head).0, cql::FENCED_HEAD_KEY))).await
+    prepare_keyed(session, keyspace, (cql::register(Register::Head).0, cql::FENCED_HEAD_KEY)).await
 }
 
+#[cluster::boxed]
 async fn prepare_keyed(
     session: &Session,
     keyspace: &str,

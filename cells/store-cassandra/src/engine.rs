@@ -145,7 +145,7 @@ impl Store for CassandraStore {
         })
     }
     fn record_followed(&self, heads: Vec<(LogId, Head)>) -> StoreFuture<usize> {
-        Box::pin(self.clone().write_followed(heads))
+        self.clone().write_followed(heads)
     }
     fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>> {
         Box::pin(self.settle(log, ReadMode::Quorum).map_ok(|head| head.map(|head| (head.bucket, head.head))))
@@ -280,10 +280,10 @@ impl Store for CassandraStore {
         self.named_rows(keys::global(Table::Workspace, 0u64), None, usize::MAX)
     }
     fn workspace(&self, id: &WorkspaceId) -> StoreFuture<Option<WorkspaceRow>> {
-        Box::pin(self.clone().read_workspace(id.clone()))
+        self.clone().read_workspace(id.clone())
     }
     fn workspaces_named(&self, name: &str) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
-        Box::pin(self.clone().read_named(name.to_owned()))
+        self.clone().read_named(name.to_owned())
     }
     fn workspace_page(
         &self,
@@ -298,7 +298,7 @@ impl Store for CassandraStore {
         after: Option<String>,
         limit: usize,
     ) -> ScanFuture<'_, ListPage<String, TokenRow>> {
-        Box::pin(self.read_workspace_tokens(workspace.clone(), after, limit))
+        self.read_workspace_tokens(workspace.clone(), after, limit)
     }
     fn token(&self, hash: &str) -> StoreFuture<Option<TokenRow>> {
         self.record(keys::of_token(hash), keys::text(hash))
@@ -340,7 +340,7 @@ impl Store for CassandraStore {
         after: Option<LogId>,
         limit: usize,
     ) -> ScanFuture<'_, ListPage<LogId, Micros>> {
-        Box::pin(self.read_due_in(slots.clone(), until_us, after, limit))
+        self.read_due_in(slots.clone(), until_us, after, limit)
     }
     fn all_due(&self, after: Option<LogId>, limit: usize) -> StoreFuture<ListPage<LogId, Micros>> {
         let store = self.clone();
@@ -385,6 +385,6 @@ impl Store for CassandraStore {
         Box::pin(async move { store.drop_views_captured(&log, before_us).await })
     }
     fn replica(&self, request: Request) -> StoreFuture<Response> {
-        Box::pin(self.clone().answer(request))
+        self.clone().answer(request)
     }
 }

@@ -188,7 +188,7 @@ impl Database {
             schema_version,
             needed_version,
             is_scylla: self.is_scylla(),
-            auth_replication: Box::pin(self.auth_replication()).await?,
+            auth_replication: self.auth_replication().await?,
             ..Report::default()
         })
     }

@@ -37,6 +37,7 @@ impl Database {
     }
 
     /// Like [`Self::listed_users`], for the processes that do not know schema 3.
+    #[cluster::boxed]
     pub(crate) async fn older_users(&self) -> (usize, Vec<String>) {
         let (others, silent) = self.client_ids().await;
         (others.iter().filter(|id| !id.ends_with(SCHEMA_MARK)).count(), silent)

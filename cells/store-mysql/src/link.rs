@@ -122,6 +122,7 @@ impl ShardLink {
         Ok(server)
     }
 
+    #[cluster::boxed]
     async fn write(&self, server: u64, operations: &[Operation<'_>]) -> Result<(), Failure> {
         let statements = writes::statements(&self.client.table(), server, operations)?;
         let mut connection = self.take_writer().await?;
@@ -193,6 +194,6 @@ impl Link for ShardLink {
     }
 
     fn commit<'a>(&'a self, server: u64, operations: &'a [Operation<'_>]) -> CallFuture<'a, ()> {
-        Box::pin(self.write(server, operations))
+        self.write(server, operations)
     }
 }

@@ -99,7 +99,7 @@ impl Connection {
             });
             let is_open = dropped.run_until_cancelled(&mut drive).await.is_none();
             if is_open && shared.unanswered.load(SeqCst) > 0 {
-                select(drive, Box::pin(cancel_repeatedly(&timer, &canceller))).await;
+                select(drive, cancel_repeatedly(&timer, &canceller)).await;
             }
         });
         host.spawn("postgres connection", async move { _ = close.run_until_cancelled(serve).await });
@@ -138,6 +138,7 @@ impl Connection {
 
     /// A pooler gives its clients process ids of its own at their login. Trying a prepared statement would be unsafe:
     /// behind a pooler, its name can stand for another client's statement.
+    #[cluster::boxed]
     async fn find_is_direct(&self) -> Result<bool, Failure> {
         let row = only_row(self.client.query_typed("SELECT pg_backend_pid()", &[]).await?)?;
         Ok(process_id::of(&self.client.cancel_token()).await == Some(row.try_get(0)?))
@@ -146,9 +147,7 @@ impl Connection {
     /// Prepares a statement at its first use, if the connection allows that.
     async fn run_prepared(&self, sql: &str, parameters: Parameters<'_>) -> Result<Vec<Row>, Failure> {
         let may_prepare = match self.prepares {
-            PreparedStatements::Auto => {
-                *self.is_direct.get_or_try_init(|| Box::pin(self.find_is_direct())).await?
-            }
+            PreparedStatements::Auto => *self.is_direct.get_or_try_init(|| self.find_is_direct()).await?,
             PreparedStatements::Always => true,
             PreparedStatements::Never => false,
         };
@@ -185,6 +184,7 @@ impl Connection {
     }
 }
 
+#[cluster::boxed]
 async fn cancel_repeatedly(host: &Host, canceller: &Canceller) {
     host.sleep(CANCEL_DELAY).await;
     for _ in 0..CANCEL_ATTEMPTS_MAX {

@@ -149,8 +149,7 @@ impl RegionLinks {
         let node = &self.listed[index];
         loop {
             let began = self.host.monotonic();
-            let cause =
-                Box::pin(self.link(node)).await.err().unwrap_or_else(|| "the link went down".to_owned());
+            let cause = self.link(node).await.err().unwrap_or_else(|| "the link went down".to_owned());
             let (_, previous) = std::mem::replace(&mut node.state.lock().failure, (began, cause.clone()));
             if self.host.is_draining() {
                 return;
@@ -163,6 +162,7 @@ impl RegionLinks {
     }
 
     /// Makes a link, and waits until it ends. The next one may reach a node of another name.
+    #[cluster::boxed]
     async fn link(&self, node: &ListedNode) -> Result<(), String> {
         let (Node { id, .. }, location) =
             self.outbound.identify(&node.address).await.map_err(|e| e.to_string())?;
@@ -285,11 +285,7 @@ impl RegionLinks {
     #[cluster::boxed]
     pub async fn connect(&self, region: &RegionId) -> Result<(ClientStream, CancellationToken), String> {
         for (address, node, ended) in self.linked(region, Some(Role::Gateway)).await? {
-            match self
-                .host
-                .timeout(CONNECT_TIMEOUT, Box::pin(self.streams.connect_for_clients(address)))
-                .await
-            {
+            match self.host.timeout(CONNECT_TIMEOUT, self.streams.connect_for_clients(address)).await {
                 Ok(Ok(stream)) => return Ok((stream, ended)),
                 Ok(Err(error)) => tracing::debug!(%node, %error, "a gateway takes no forwarded clients"),
                 Err(_) => tracing::debug!(%node, "a gateway did not accept a connection in time"),

@@ -76,6 +76,7 @@ pub(crate) async fn check(context: &Context, code: &str) -> ApiResult {
 }
 
 /// Mails an invitation to an address in one of a link's domains. Only its recipient learns whether it has an account.
+#[cluster::boxed]
 pub(crate) async fn request_mail(accounts: &Accounts, context: &Context, request: &Request<'_>) -> ApiResult {
     let OpenInvitation { workspace, hash, stored, details, .. } =
         find(context, &request.text("code")).await?;
@@ -100,6 +101,7 @@ pub(crate) async fn request_mail(accounts: &Accounts, context: &Context, request
 
 /// Creates the invited user and signs them in. If the invitation is for one person, a call that failed halfway can be
 /// repeated with the same name.
+#[cluster::boxed]
 pub(crate) async fn accept(accounts: &Accounts, context: &Context, request: &Request<'_>) -> Reply {
     let OpenInvitation { workspace, hash, stored, details, .. } =
         find(context, &request.text("code")).await?;
@@ -137,7 +139,7 @@ pub(crate) async fn accept(accounts: &Accounts, context: &Context, request: &Req
         } else {
             join_default_channel(context, &workspace, &invitee).await?;
         }
-        Box::pin(join_channels(context, person, UserId::parse(&stored.inviter).ok(), &details)).await?;
+        join_channels(context, person, UserId::parse(&stored.inviter).ok(), &details).await?;
 
         match passwords::store(context, person, password_hash, PutCondition::Absent).await {
             Err(Refusal::Named(code::ITEM_EXISTS)) => return Err(invalid()),
@@ -172,6 +174,7 @@ pub fn checked_names(name: &str, real_name: &str) -> Result<(String, String), Fa
 
 /// Adds a user to those of an invitation's channels that its inviter could still name. One that has become private
 /// since is left out, because the link may be widely known.
+#[cluster::boxed]
 async fn join_channels(
     context: &Context,
     (workspace, user): (&WorkspaceId, &UserId),

@@ -69,6 +69,7 @@ pub(crate) async fn find(context: &Context, request: &Request<'_>) -> Result<Cha
 }
 
 /// Offers a key to a person who must enrol before signing in.
+#[cluster::boxed]
 pub(crate) async fn setup(context: &Context, request: &Request<'_>) -> ApiResult {
     let Challenge { workspace, user, row, hash, .. } = find(context, request).await?;
     if is_enrolled(context, (&workspace, &user)).await? {
@@ -79,6 +80,7 @@ pub(crate) async fn setup(context: &Context, request: &Request<'_>) -> ApiResult
 }
 
 /// Checks the code, or completes an enrolment with it, and starts the session.
+#[cluster::boxed]
 pub(crate) async fn answer(context: &Context, request: &Request<'_>) -> Reply {
     let Challenge { workspace, user, hash, method, .. } = find(context, request).await?;
     let person = (&workspace, &user);
@@ -87,7 +89,7 @@ pub(crate) async fn answer(context: &Context, request: &Request<'_>) -> Reply {
     let recovery_codes = if was_enrolled {
         verify(context, person, &code).await.map(|_| Object::new())?
     } else {
-        Box::pin(enrol(context, person, &hash, &code, PutCondition::Absent)).await?
+        enrol(context, person, &hash, &code, PutCondition::Absent).await?
     };
     let rest = async {
         let key = Box::new(sessions::start(context, person, &method, request).await?);

@@ -41,6 +41,7 @@ pub async fn set(context: &Context, workspace: &WorkspaceId, is_required: bool) 
 }
 
 /// Like [`enforce`], for each request of a session. It takes the requirement from the cache of views.
+#[cluster::boxed]
 pub(crate) async fn enforce_in_session(context: &Context, person: Person<'_>) -> Result<bool, Failure> {
     let log = Context::workspace(person.0);
     let requirement = context.views().item(&log, ItemKind::Credential, REQUIREMENT_ID).await?;

@@ -130,7 +130,7 @@ impl Image {
         }
 
         if mode == Mode::Write {
-            if let Err(failure) = Box::pin(self.store(context, &workspace, &subject)).await {
+            if let Err(failure) = self.store(context, &workspace, &subject).await {
                 return Ok(skipped(explain(&failure)));
             }
             // The record comes last, so that an interrupted import tries again.
@@ -140,6 +140,7 @@ impl Image {
         Ok(ImportCounts { new: 1, ..ImportCounts::default() })
     }
 
+    #[cluster::boxed]
     async fn store(
         &self,
         context: &Context,

@@ -246,7 +246,7 @@ impl Import {
             Some(job) if job.status.kind != Kind::Import => return Err(not_found(&self.id)),
             Some(job) if job.is_active() => return usage("This import is already running."),
             Some(job) => job,
-            None => Box::pin(take_upload(context, me, id)).await?,
+            None => take_upload(context, me, id).await?,
         };
         job.status.dry_run = self.dry_run;
         job.status.files = self.files;
@@ -258,6 +258,7 @@ impl Import {
 }
 
 /// Makes an upload the archive of a new job.
+#[cluster::boxed]
 async fn take_upload(context: &Context, me: &Identity, id: FileId) -> Result<Job, AdminError> {
     let (store, _) = services(context)?;
     let names = BlobNames::new(&me.login.workspace, &id);

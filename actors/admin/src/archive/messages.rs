@@ -60,7 +60,7 @@ pub(super) async fn import_messages(
         let posted = message::posted(message, by.is_some(), &context.config);
         match posted.and_then(|posted| without_erased(posted, message, erasure)) {
             Ok(mut posted) => {
-                Box::pin(remove_deleted_files(context, &workspace, &mut user_lookup, &mut posted)).await?;
+                remove_deleted_files(context, &workspace, &mut user_lookup, &mut posted).await?;
                 let dropped = message::files(message).iter().skip(actors_model::archive::MESSAGE_FILES_MAX);
                 dropped.for_each(|_| counts.skip("attached files: too_many_files"));
                 pending.push(ImportedMessage { us, by, posted });
@@ -100,6 +100,7 @@ fn without_erased(mut posted: Posted, source: &Value, erasure: Erasure) -> Resul
 
 /// Shows a file as deleted if an earlier import has stored it and it has been deleted since, or if its
 /// uploader has been erased with their files.
+#[cluster::boxed]
 async fn remove_deleted_files(
     context: &Context,
     workspace: &WorkspaceId,

@@ -86,7 +86,7 @@ impl Unrecovered {
             let Some((source, next)) = unrecovered::next(context, workspace, page.next.clone()).await? else {
                 return Ok(Texts { next: None, ..page });
             };
-            if let Some(shown) = Box::pin(self.show(context, workspace, reader.as_ref(), source)).await? {
+            if let Some(shown) = self.show(context, workspace, reader.as_ref(), source).await? {
                 bytes += shown.message.to_string().len();
                 if bytes > PAGE_BYTES_MAX && !page.messages.is_empty() {
                     break;
@@ -99,6 +99,7 @@ impl Unrecovered {
     }
 
     /// Returns a text if it is available, and the request covers it.
+    #[cluster::boxed]
     async fn show(
         &self,
         context: &Context,

@@ -240,6 +240,7 @@ fn literal(args: &Parts<'_>) -> Option<bool> {
 
 /// Returns the text and the blocks of the message that shares an upload. As in Slack, a comment takes the place of
 /// the blocks. Rich text stays, because it is the formatted form of the comment.
+#[cluster::boxed]
 pub(crate) async fn file_comment(
     call: &Call,
     args: &Linking<'_>,

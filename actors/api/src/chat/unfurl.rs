@@ -76,7 +76,7 @@ pub async fn unfurl(call: &Call) -> ApiResult {
         call.execute(call.log(&channel), command).await?;
     }
     if let Some(prompt) = prompt {
-        Box::pin(show_to_author(call, channel, &row, prompt)).await?;
+        show_to_author(call, channel, &row, prompt).await?;
     }
     Ok(Object::new())
 }
@@ -150,6 +150,7 @@ fn sign_in_prompt(call: &Call, args: &Unfurl<'_>) -> Result<Option<Content>, Fai
 }
 
 /// Sends an ephemeral message to the author of a message, who must still be in its conversation.
+#[cluster::boxed]
 async fn show_to_author(
     call: &Call,
     channel: ConversationId,

@@ -123,7 +123,7 @@ async fn share(
         return Err(Failure::named(code::MSG_TOO_LONG));
     }
     let text = markup::escaped(&markup::linked(&text, call.context.config.text_chars_max));
-    let (text, blocks) = Box::pin(chat::file_comment(call, &args.linking, text, args.blocks)).await?;
+    let (text, blocks) = chat::file_comment(call, &args.linking, text, args.blocks).await?;
     let mut content = Content { text, blocks, ..rtm::author(&call.me.login) };
     for conversation in &to {
         access::check_post(call, conversation, thread_us != 0 && !reply_broadcast, &content).await?;
@@ -131,7 +131,7 @@ async fn share(
 
     let mut files = Vec::with_capacity(named.len());
     for (id, title) in &named {
-        files.push(Box::pin(complete(call, id, title.clone(), &to)).await?);
+        files.push(complete(call, id, title.clone(), &to).await?);
     }
     content.files = files.iter().map(pipeline::for_message).collect();
 
@@ -186,6 +186,7 @@ async fn thread(call: &Call, args: &Sharing<'_>, to: &[VisibleConversation]) -> 
 }
 
 /// Turns an upload into a file of the caller. The content is moved first, so that a file never exists without it.
+#[cluster::boxed]
 async fn complete(
     call: &Call,
     id: &FileId,

@@ -106,7 +106,7 @@ impl Fetcher {
     }
 
     async fn download(&self, url: &Url, wanted: Wanted) -> Result<Download, String> {
-        let received = self.host.timeout(STEP_TIMEOUT, Box::pin(self.receive(url, wanted))).await;
+        let received = self.host.timeout(STEP_TIMEOUT, self.receive(url, wanted)).await;
         let (response, declared, mut bytes) = received.map_err(|_| "the download timed out")??;
         let Response { url, content_encoding, file } = response;
         let content_type = file.content_type;
@@ -126,6 +126,7 @@ impl Fetcher {
     }
 
     /// Returns a response and its body as it was sent. It stops reading once the body exceeds its limit.
+    #[cluster::boxed]
     async fn receive(&self, url: &Url, wanted: Wanted) -> Result<(Response, Declared, Vec<u8>), String> {
         let headers = vec![("accept", wanted.accept()), ("accept-encoding", "gzip, deflate")];
         let mut response = self.client.get(url.as_str(), headers).await.map_err(|error| error.to_string())?;

@@ -55,6 +55,7 @@ struct FileSearch<'a> {
     filters: Vec<&'a Condition>,
 }
 
+#[cluster::boxed]
 pub(super) async fn files_of(call: &Call, args: &Find<'_>, query: &Resolved) -> Result<Value, Failure> {
     let search = FileSearch::new(call, query);
     let wanted = NumberedPage::of(&args.page, usize::MAX)?.range();

@@ -22,6 +22,7 @@ const STATUS_SEARCH_MAX: usize = READ_ROWS_MAX;
 
 impl EventFilter {
     /// Returns what an event of the workspace's or the bot's log adds to `first`, its first RTM event.
+    #[cluster::boxed]
     pub(super) async fn account_events(
         &self,
         event: &Event,
@@ -100,6 +101,7 @@ impl EventFilter {
     }
 
     /// Builds `tokens_revoked` for an uninstalled app.
+    #[cluster::boxed]
     pub(super) async fn all_tokens_revoked(&self, event: &Event) -> Result<Option<Object>, StoreError> {
         Ok(if self.names(TOKENS_REVOKED) {
             self.revocation(&self.issued_tokens().await?, event)

@@ -168,6 +168,7 @@ impl EventFilter {
 
     /// Finds a deleted message's author and thread in its redacted post, which is below the seq `end`. If
     /// retention has removed the post, only the timestamp is known.
+    #[cluster::boxed]
     pub(super) async fn deleted_message(
         &self,
         log: &LogId,

@@ -51,6 +51,7 @@ pub(super) enum Effect {
 }
 
 /// Decides the approval of these bot scopes. Errors: `not_admin`, `missing_scope`, `not_authorized`.
+#[cluster::boxed]
 pub(super) async fn check_scopes(
     context: &Context,
     me: &Identity,
@@ -170,6 +171,7 @@ impl Approver<'_> {
 
 /// Returns whether a user could still give what they have approved. A code lasts for minutes, in which the user can
 /// lose a right, and the app a scope or its tokens.
+#[cluster::boxed]
 pub(crate) async fn still_stands(
     context: &Context,
     (workspace, user): (&WorkspaceId, &UserId),

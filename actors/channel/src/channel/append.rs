@@ -88,8 +88,7 @@ impl ActiveChannel {
             }
             // The redactions join the deletion's own append, so that no crash can separate the two.
             if item_erasure::has_deletion(&append)
-                && let Err(error) =
-                    Box::pin(item_erasure::add_redactions(&*appender.store, &mut append)).await
+                && let Err(error) = item_erasure::add_redactions(&*appender.store, &mut append).await
             {
                 guard.send(ChannelMsg::AppendFinished(AppendOutcome::NotWritten(error)));
                 return;

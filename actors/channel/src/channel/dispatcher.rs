@@ -48,7 +48,7 @@ impl ActiveChannel {
 
                 let mut is_new = true;
                 if may_repeat {
-                    match Box::pin(identify_post(&*store, (&own, seq), &log, &mut command)).await {
+                    match identify_post(&*store, (&own, seq), &log, &mut command).await {
                         Ok(answer) => is_new = answer,
                         Err(error) => {
                             return tracing::debug!(?log, %error, "cannot check a timer's post; will retry");
@@ -57,7 +57,7 @@ impl ActiveChannel {
                 }
 
                 let mut refusal = if is_new && has_files {
-                    Box::pin(file_shares::post_scheduled(&router, &*store, &log, command.clone())).await.err()
+                    file_shares::post_scheduled(&router, &*store, &log, command.clone()).await.err()
                 } else if is_new {
                     router.execute(log.clone(), command.clone()).await.err()
                 } else {
@@ -74,7 +74,7 @@ impl ActiveChannel {
 
                 if refusal == Some(Refusal::Named(code::CHANNEL_NOT_FOUND)) {
                     // A notice would quote the message, which the deletion of its channel is about to remove.
-                    match Box::pin(is_deleted(&*store, &log)).await {
+                    match is_deleted(&*store, &log).await {
                         Ok(true) => refusal = None,
                         Ok(false) => {}
                         Err(error) => {
@@ -116,6 +116,7 @@ impl ActiveChannel {
     }
 }
 
+#[cluster::boxed]
 async fn is_deleted(store: &dyn Store, log: &LogId) -> Result<bool, StoreError> {
     let Some(channel) = log.channel.conversation() else { return Ok(false) };
     Ok(with_deleted(store).conversation(&log.workspace, channel).await?.is_some_and(|row| row.deleted))
@@ -123,6 +124,7 @@ async fn is_deleted(store: &dyn Store, log: &LogId) -> Result<bool, StoreError> 
 
 /// Gives a timer's post the id of its occurrence. Returns false if an earlier home has posted it: a failover can keep
 /// the post and lose the event that fired the timer, which then fires again under another key.
+#[cluster::boxed]
 async fn identify_post(
     store: &dyn Store,
     (own, seq): (&LogId, u64),

@@ -21,6 +21,7 @@ pub(super) fn has_deletion(append: &Append) -> bool {
 }
 
 /// Completes an append for which [`has_deletion`] holds.
+#[cluster::boxed]
 pub(super) async fn add_redactions(store: &dyn Store, append: &mut Arc<Append>) -> Result<(), StoreError> {
     let views = match append.log.channel.conversation() {
         Some(_) => of_threads(store, append).await?,

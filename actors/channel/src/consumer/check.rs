@@ -66,7 +66,7 @@ impl Work for Checks {
         if self.current.is_none() {
             self.current = self.next_check(started);
         }
-        if let Err(error) = Box::pin(self.advance(&consumer)).await {
+        if let Err(error) = self.advance(&consumer).await {
             consumer.0.error.send_replace(Some(error.clone()));
             // The sink may have lost its cursors.
             consumer.backlog().request_check([]);
@@ -86,6 +86,7 @@ impl Work for Checks {
 
 impl Checks {
     /// Runs the current check, and one page of the sweep.
+    #[cluster::boxed]
     async fn advance(&mut self, consumer: &Consumer) -> Result<(), ConsumerError> {
         if let Some(check) = &mut self.current {
             if check.unplanned.is_some() {

@@ -207,6 +207,7 @@ impl ViewCache {
     }
 
     /// Starts a log's entry at its stored head, or confirms that the entry is still there. Drops one that is behind.
+    #[cluster::boxed]
     async fn read_head(&self, log: &LogId, epoch: u64) -> Result<(), StoreError> {
         let id = self.begin_load(log, epoch);
         let began = self.appender.host.monotonic();
@@ -237,7 +238,7 @@ impl ViewCache {
         let store = &*self.appender.store;
         let mut found = self.look_up(log, epoch, tail, query);
         if found.is_none() {
-            match Box::pin(self.read_head(log, epoch)).await {
+            match self.read_head(log, epoch).await {
                 // The rows may still be readable.
                 Err(StoreError::Damaged(_)) => return Ok(None),
                 read => read?,

@@ -55,7 +55,7 @@ pub async fn read(context: &Context, login: &Login, known: &str) -> Result<Unrea
     // The sign counts no mentions, so no event of the user's log is needed.
     let own = OwnLog { tail: 0, contents: OnceCell::new() };
     for (_, id, joined_seq, mark) in candidates {
-        let entry = Box::pin(entry(context, login, &own, id, joined_seq, mark)).await?;
+        let entry = entry(context, login, &own, id, joined_seq, mark).await?;
         if entry.is_some_and(|entry| entry.unread() > 0) {
             return Ok(UnreadSign { version, has_unread: Some(true) });
         }

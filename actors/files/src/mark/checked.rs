@@ -87,13 +87,14 @@ impl CheckedStorage {
             return result.clone();
         }
 
-        let result = host.timeout(TIMEOUT, Box::pin(self.compare(&mut state))).await;
+        let result = host.timeout(TIMEOUT, self.compare(&mut state)).await;
         let late = |_| Err(BlobError::Broken(format!("its mark could not be checked within {TIMEOUT:?}")));
         let result = result.unwrap_or_else(late);
         state.last = Some((host.monotonic(), result.clone()));
         result
     }
 
+    #[cluster::boxed]
     async fn compare(&self, state: &mut State) -> Result<(), BlobError> {
         let Shared { context, blobs, location, .. } = &*self.0;
         let mark = super::read(&**blobs).await?;
@@ -108,7 +109,7 @@ impl CheckedStorage {
             return Ok(());
         }
 
-        let has_files = Box::pin(self.has_files(state)).await?;
+        let has_files = self.has_files(state).await?;
         let identity = &self.identity();
         let evidence =
             Evidence { mark: mark.as_deref(), claim: claim.as_ref(), location, identity, has_files };
@@ -119,6 +120,7 @@ impl CheckedStorage {
     }
 
     /// Returns whether the storage has most of a sample of the store's files, or `None` if the store has none.
+    #[cluster::boxed]
     async fn has_files(&self, state: &mut State) -> Result<Option<bool>, BlobError> {
         let Shared { context, blobs, .. } = &*self.0;
         let now = context.host.monotonic();
@@ -170,7 +172,7 @@ impl CheckedStorage {
 
         let mark = super::read(&*self.0.blobs).await?;
         let is_foreign = mark.is_some() && mark != state.claimed && mark != Some(self.identity());
-        if is_foreign && Box::pin(self.has_files(&mut state)).await? != Some(true) {
+        if is_foreign && self.has_files(&mut state).await? != Some(true) {
             return Err(BlobError::Broken(format!(
                 "it has another store's mark, and not this store's files. If no other store uses it any more, remove \
                  its file {MARK_BLOB}, and repeat the command"

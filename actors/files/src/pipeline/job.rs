@@ -39,7 +39,7 @@ impl Job {
     /// may yet create the file or a message.
     #[cluster::boxed]
     pub(super) async fn run(&mut self) -> Result<bool, Failure> {
-        match Box::pin(self.run_steps()).await {
+        match self.run_steps().await {
             Ok(is_done) => Ok(is_done),
             Err(Stopped::SetAside) => Ok(true),
             Err(Stopped::Elsewhere) => Ok(false),
@@ -47,6 +47,7 @@ impl Job {
         }
     }
 
+    #[cluster::boxed]
     async fn run_steps(&mut self) -> Result<bool, Stopped<Failure>> {
         // A new home starts the job again.
         if self.context.router.home_standing(&self.workspace).await.map_err(Failure::from)?.is_elsewhere() {
@@ -60,12 +61,12 @@ impl Job {
             if file.scan() == FileScan::Pending && self.store.options().scanner.is_none() {
                 return Ok(false);
             }
-            Box::pin(self.examine(file)).await?;
+            self.examine(file).await?;
         }
 
         match self.read().await? {
             Some((file, _)) if file.scan() == FileScan::Pending => return Ok(false),
-            Some((file, channels)) => self.is_shared |= Box::pin(self.publish(&file, &channels)).await?,
+            Some((file, channels)) => self.is_shared |= self.publish(&file, &channels).await?,
             None => {}
         }
         if !self.is_shared {
@@ -97,6 +98,7 @@ impl Job {
     }
 
     /// Scans the file and generates its thumbnails, and stores both results at once.
+    #[cluster::boxed]
     async fn examine(&mut self, stored: File) -> Result<(), Stopped<Failure>> {
         let mut file = stored.clone();
         let names = BlobNames::new(&self.workspace, &self.id);
@@ -105,7 +107,7 @@ impl Job {
             file.set_scan(result);
         }
         if scan::check(&file).is_ok() && thumbs::is_image(&file) && file.thumbs.is_empty() {
-            Box::pin(thumbs::add_for_job(&self.record(), &names, &mut file)).await?;
+            thumbs::add_for_job(&self.record(), &names, &mut file).await?;
         }
         if file != stored
             && let Some(owner) = self.id.owner()
@@ -181,6 +183,7 @@ impl Job {
     }
 
     /// Brings the result to the file's messages, its uploader and the search index. Returns whether all messages exist.
+    #[cluster::boxed]
     async fn publish(&self, file: &File, channels: &[String]) -> Result<bool, Stopped<Failure>> {
         let (shares, is_complete) = self.shares(file, channels).await?;
         if file.scan() != FileScan::Unknown || !file.thumbs.is_empty() {
@@ -189,7 +192,7 @@ impl Job {
             }
         }
         if scan::check(file).is_err() {
-            Box::pin(self.notify_uploader(file)).await?;
+            self.notify_uploader(file).await?;
         } else if (is_complete || self.is_shared) && Box::pin(text::add(&self.record(), file)).await? {
             // Further messages may have shared the file while its text was extracted.
             let (_, channels) = self.read().await?.unwrap_or_default();
@@ -202,6 +205,7 @@ impl Job {
     }
 
     /// Posts a notice about a quarantined file in the uploader's conversation with themselves, once.
+    #[cluster::boxed]
     async fn notify_uploader(&self, file: &File) -> Result<(), Failure> {
         let context = &self.context;
         let members = Vec::<UserId>::from_iter(self.id.owner());

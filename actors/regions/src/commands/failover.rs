@@ -172,6 +172,7 @@ impl Failover {
     }
 
     /// Asks the witness and promotes the candidates. Removes those whose records no longer allow it.
+    #[cluster::boxed]
     async fn promote(
         &self,
         region: &Region,
@@ -213,7 +214,7 @@ impl Failover {
 
         let survey = self.survey(&region, &lost).await?;
         let mut warnings = survey.advice(own, &lost);
-        if let Err(error) = Box::pin(files::check_storage(context)).await {
+        if let Err(error) = files::check_storage(context).await {
             warnings.push(format!("the file storage could not be checked: {error}"));
         }
 
@@ -223,7 +224,7 @@ impl Failover {
         let mut left = survey.candidates;
         let mut promoted: Vec<_> =
             left.clone().into_iter().filter(|(id, home)| is_proved(home) || accepted.contains(id)).collect();
-        let grants = Box::pin(self.promote(&region, &lost, store, &mut promoted)).await?;
+        let grants = self.promote(&region, &lost, store, &mut promoted).await?;
         for (id, _) in &promoted {
             left.remove(id);
         }
@@ -349,6 +350,6 @@ impl Override {
         };
         changed.extend(region.update(region.id(), records, &change).await?.into_iter().map(|(id, _)| id));
         Box::pin(region.replication.assume_heard(&lost)).await?;
-        Ok(Overridden { changed: changed.len(), warnings: Box::pin(region.lost_protection()).await })
+        Ok(Overridden { changed: changed.len(), warnings: region.lost_protection().await })
     }
 }

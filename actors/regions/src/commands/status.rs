@@ -169,7 +169,7 @@ pub fn health(context: &Context) -> Option<BoxFuture<'static, (Value, Vec<String
     Some(Box::pin(async move {
         let mut loss =
             region.replication.health_issues().await.unwrap_or_else(|error| vec![error.to_string()]);
-        loss.extend(Box::pin(region.lost_protection()).await);
+        loss.extend(region.lost_protection().await);
         match region.peers().await {
             Ok(peers) => (json!(peers), peers.iter().filter_map(Peer::issue).chain(loss).collect()),
             Err(error) => (json!([]), vec![format!("the home records cannot be read: {error}")]),

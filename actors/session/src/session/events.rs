@@ -373,6 +373,7 @@ impl Session {
 
     /// Runs the deferred work that needs to await: RTM events for the user and workspace logs, login and membership
     /// checks, and subscription changes.
+    #[cluster::boxed]
     pub(super) async fn run_deferred(&mut self) {
         for delivery in std::mem::take(&mut self.own_log_events) {
             let texts =

@@ -21,7 +21,7 @@ impl Session {
         let host = self.context().host.clone();
         let form = self.form;
         let write_timeout = Duration::from_millis(self.context().config.write_timeout_ms);
-        let mut work = Box::pin(self.run_deferred());
+        let mut work = self.run_deferred();
         let beacons_max = if form == WireForm::Rtm { 0 } else { BEACONS_MAX };
         for _ in 0..beacons_max {
             if host.timeout(BEACON_INTERVAL, work.as_mut()).await.is_ok() {

@@ -51,7 +51,7 @@ impl Session {
         let router = &self.context().router;
         let known = known.map(ClientGeneration::decode);
         let mut rewind = if router.has_homes() {
-            Box::pin(self.check_cursors(cursors, known.map(|known| known.workspace))).await?
+            self.check_cursors(cursors, known.map(|known| known.workspace)).await?
         } else {
             Rewind::default()
         };
@@ -60,7 +60,7 @@ impl Session {
         if !cursors.is_empty()
             && let Some(from_us) = self.doubtful_from(rollback, known)
         {
-            Box::pin(self.check_restored(cursors, from_us, &mut rewind)).await?;
+            self.check_restored(cursors, from_us, &mut rewind).await?;
         }
         Ok(rewind)
     }
@@ -98,6 +98,7 @@ impl Session {
     }
 
     /// Trusts only the cursors whose event is from before `from_us`. Any other may be that of a lost event.
+    #[cluster::boxed]
     async fn check_restored(
         &self,
         cursors: &mut [Cursor],
@@ -126,6 +127,7 @@ impl Session {
         Ok(())
     }
 
+    #[cluster::boxed]
     async fn check_cursors(&self, cursors: &mut [Cursor], known: Option<u32>) -> Result<Rewind, Refusal> {
         let context = self.context();
         let workspace = &self.login.workspace;

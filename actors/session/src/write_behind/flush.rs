@@ -38,7 +38,7 @@ pub(super) async fn run(queues: WriteBehind, queue: QueueId) {
         let Ok(_permit) = queues.0.flushes.acquire().await else { return };
         // After a failure, probe with one post.
         let window = if failures == 0 { WINDOW } else { 1 };
-        match Box::pin(send_window(&queues, &queue, window)).await {
+        match send_window(&queues, &queue, window).await {
             Round::Done => return,
             Round::Progress => failures = 0,
             Round::Failed => {
@@ -50,6 +50,7 @@ pub(super) async fn run(queues: WriteBehind, queue: QueueId) {
 }
 
 /// Sends posts without waiting for each other. Each names its predecessor, so the owner appends them in order.
+#[cluster::boxed]
 async fn send_window(queues: &WriteBehind, queue: &QueueId, window: usize) -> Round {
     let context = &queues.0.context;
     if context.router.home_standing(&queue.0.workspace).await.is_ok_and(Standing::is_elsewhere) {

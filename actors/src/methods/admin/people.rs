@@ -167,7 +167,7 @@ pub(crate) async fn assign(call: &Call) -> ApiResult {
         let row = call.context.store.user(call.workspace(), &guest).await?.unwrap_or_default();
         // In Slack, a deactivated user is in no channel.
         if row.deactivated || args.access.is_ultra_restricted.get()? {
-            Box::pin(leave_other_channels(call, &guest, &channels)).await?;
+            leave_other_channels(call, &guest, &channels).await?;
         }
     }
 
@@ -179,6 +179,7 @@ pub(crate) async fn assign(call: &Call) -> ApiResult {
 }
 
 /// Removes a guest from all channels but these, including those that the caller cannot see.
+#[cluster::boxed]
 async fn leave_other_channels(call: &Call, guest: &UserId, kept: &[ConversationId]) -> Result<(), Failure> {
     let context = &call.context;
     for (channel, joined) in context.all_joined(call.workspace(), guest).await? {

@@ -210,6 +210,7 @@ impl Checks {
         }
     }
 
+    #[cluster::boxed]
     async fn downtime(&self) -> Downtime {
         if !self.is_starting {
             return Downtime::Impossible;
@@ -246,7 +247,7 @@ impl Work for Checks {
     async fn run(&mut self) -> Result<Next, JobError> {
         let context = self.node.context.clone();
         let guard = context.router.clock();
-        let downtime = Box::pin(self.downtime()).await;
+        let downtime = self.downtime().await;
         let check = Check { host: &context.host, store: &context.store, guard, downtime };
         let checked = Box::pin(check.run()).await;
         // The reference may have changed even if the record could not be written.

@@ -42,7 +42,7 @@ impl Work for AutomaticMoves {
         let cluster = self.view.cluster();
         if let Some((hot, moves)) = self.plan(&cluster).await {
             self.hot_rounds.clear();
-            Box::pin(self.store(cluster.layout().version(), &hot, moves)).await?;
+            self.store(cluster.layout().version(), &hot, moves).await?;
         }
         Ok(Next::AsScheduled)
     }
@@ -75,6 +75,7 @@ impl AutomaticMoves {
     }
 
     /// Stores a plan unless the layout has changed, and records it in the metrics and the audit log.
+    #[cluster::boxed]
     async fn store(&self, version: u64, hot: &NodeId, moves: BTreeMap<Slot, NodeId>) -> Result<(), JobError> {
         self.node.check_overrides_known().await?;
         let slots = moves.keys().map(Slot::to_string).collect::<Vec<_>>().join(" ");

@@ -162,7 +162,7 @@ impl Node {
 
             self.context.host.sleep(ROUND).await;
             unfinished.iter_mut().for_each(|trace| trace.round += 1);
-            Box::pin(self.collect_stages(&mut unfinished)).await;
+            self.collect_stages(&mut unfinished).await;
 
             let is_done =
                 |trace: &mut Unfinished| trace.round >= ROUNDS_MAX || spans::is_complete(&trace.hops);
@@ -176,6 +176,7 @@ impl Node {
     }
 
     /// Asks all nodes for the stages of the posts that are due in this round.
+    #[cluster::boxed]
     async fn collect_stages(&self, unfinished: &mut [Unfinished]) {
         let mut due: Vec<&mut Unfinished> =
             unfinished.iter_mut().filter(|trace| trace.round.is_power_of_two()).collect();

@@ -122,7 +122,7 @@ async fn visit(context: Context, workspace: WorkspaceId) -> Result<Option<Visite
 
     let mut status = sync::status(&context, &workspace).await?;
     if status.due_in(&settings, context.host.now_us()).is_zero() {
-        match Box::pin(sync::run_locked(tenant, Options::default())).await {
+        match sync::run_locked(tenant, Options::default()).await {
             // The status has the directory's problem. It is not the job's, which goes on with the other workspaces.
             Ok(_) | Err(Error::Directory(_)) => status = sync::status(&context, &workspace).await?,
             Err(error) => return Err(error),

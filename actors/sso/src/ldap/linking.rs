@@ -42,7 +42,7 @@ pub(super) async fn decide<'a>(
         return Ok(general);
     }
 
-    let mut candidates = Box::pin(candidates(tenant, settings, person, holders)).await?;
+    let mut candidates = candidates(tenant, settings, person, holders).await?;
     // The strongest comes first.
     candidates.sort_by_key(|candidate| (!candidate.is_free, !candidate.is_proven));
     let Some((first, others)) = candidates.split_first() else {
@@ -72,6 +72,7 @@ pub(super) async fn is_open(tenant: Tenant<'_>, user: &UserId, row: &UserRow) ->
 }
 
 /// Finds the accounts that have one of the entry's addresses, that were imported with its id, or that have its name.
+#[cluster::boxed]
 async fn candidates(
     tenant: Tenant<'_>,
     settings: &Settings,

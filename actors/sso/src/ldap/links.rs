@@ -52,8 +52,7 @@ pub async fn link<'a>(
     }
 
     let to = tickets::address(context, (workspace, user)).await?;
-    Box::pin(identities::link_as(context, (workspace, user), &identity, AUDITED_AS, "ldap.user.link"))
-        .await?;
+    identities::link_as(context, (workspace, user), &identity, AUDITED_AS, "ldap.user.link").await?;
     Ok(Box::pin(finish(context, (workspace, user), &to)).await?)
 }
 

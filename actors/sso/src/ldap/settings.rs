@@ -230,7 +230,7 @@ pub async fn save<'a>(
         return Err(unchanged(format!("The time between syncs must be 0, or {range} seconds")));
     }
     settings.bind_password = bind_password(&settings.source, &before, saving.bind_password)?;
-    settings.issuer = Box::pin(issuer(tenant, &settings.source, &saving)).await?;
+    settings.issuer = issuer(tenant, &settings.source, &saving).await?;
     // An owner must be able to stop the sync or account creation while the directory is down.
     let mut gaps = None;
     if settings.source != before.source || settings.bind_password != before.bind_password {
@@ -274,6 +274,7 @@ fn stored_trust(tenant: Tenant<'_>) -> Records<'_, Trust> {
 
 /// Returns the issuer for a source. A server can claim any id, so an owner who could take the links to another one
 /// could enter every linked account.
+#[cluster::boxed]
 async fn issuer(tenant: Tenant<'_>, source: &Source, saving: &Saving<'_>) -> Result<String, Error> {
     let new = format!("{LDAP_ISSUER_PREFIX}{}", auth::secret::<ISSUER_BYTES>(tenant.context));
     let Some(trust) = stored_trust(tenant).get("").await? else { return Ok(new) };

@@ -43,6 +43,7 @@ impl Default for Waiting {
 }
 
 /// Returns the person, unless the password is wrong.
+#[cluster::boxed]
 async fn ask(
     context: &Context,
     settings: &Settings,
@@ -66,6 +67,7 @@ fn unavailable(workspace: &WorkspaceId, cause: &str) -> Failure {
 }
 
 /// Checks the request's `name` and `password`, within the limits on guesses.
+#[cluster::boxed]
 async fn confirm(
     accounts: &Accounts,
     tenant: Tenant<'_>,
@@ -84,7 +86,7 @@ async fn confirm(
     directory::count_attempt(accounts, context, workspace, name)?;
     let waiting: Waiting = context.router.extensions().get_or_default();
     let _place = waiting.0.try_acquire().map_err(|_| Refusal::Busy { retry_after_ms: 1000 })?;
-    let answer = context.host.timeout(CHECK_TIMEOUT, Box::pin(ask(context, settings, name, &password))).await;
+    let answer = context.host.timeout(CHECK_TIMEOUT, ask(context, settings, name, &password)).await;
     let answer = answer.unwrap_or_else(|_| Err(LATE.to_owned()));
     let Some((person, checked)) = answer.map_err(|cause| unavailable(workspace, &cause))? else {
         return Ok(None);
@@ -112,6 +114,7 @@ async fn decide(tenant: Tenant<'_>, settings: &Settings, person: &Person) -> Res
 }
 
 /// Returns the linked account, or links an unused one, or creates one.
+#[cluster::boxed]
 async fn account_for(tenant: Tenant<'_>, settings: &Settings, person: &Person) -> Result<UserId, Failure> {
     let Tenant { context, workspace } = tenant;
     let identity = person.identity(&settings.issuer);
@@ -140,8 +143,7 @@ async fn account_for(tenant: Tenant<'_>, settings: &Settings, person: &Person) -
         Decision::Create(user) => {
             let user = user.unwrap_or_else(|| people::new_id(context));
             let claims = person.claims(is_address_unique);
-            Box::pin(create_account(context, (workspace, &user), &identity, &claims, "ldap.account.created"))
-                .await?;
+            create_account(context, (workspace, &user), &identity, &claims, "ldap.account.created").await?;
             sync::remember_profile(tenant, &user, &claims.name, claims.verified_email()).await?;
             Ok(user)
         }
@@ -178,9 +180,9 @@ impl Directories for SignIn {
         Box::pin(async move {
             let tenant = Tenant { context, workspace };
             let Some(settings) = settings::read(context, workspace).await? else { return Ok(None) };
-            let confirmed = Box::pin(confirm(accounts, tenant, &settings, request)).await?;
+            let confirmed = confirm(accounts, tenant, &settings, request).await?;
             let Some(person) = confirmed else { return Ok(None) };
-            Box::pin(account_for(tenant, &settings, &person)).await.map(Some)
+            account_for(tenant, &settings, &person).await.map(Some)
         })
     }
 
@@ -237,7 +239,7 @@ pub(crate) async fn link(
 
     Box::pin(accounts.confirm_password(&call)).await?;
     accounts.count_attempt(context, &format!("ldap-link/{workspace}/{}", me.1), request.address)?;
-    let confirmed = Box::pin(confirm(accounts, Tenant { context, workspace }, &settings, request)).await?;
+    let confirmed = confirm(accounts, Tenant { context, workspace }, &settings, request).await?;
     let person = confirmed.ok_or_else(|| Failure::named(code::INVALID_CREDENTIALS))?;
 
     let to = tickets::address(context, me).await?;

@@ -236,14 +236,14 @@ pub async fn run(context: &Context, workspace: &WorkspaceId, options: Options) -
     let settings = settings::require(tenant).await?;
     if options.is_dry_run {
         let size = status(context, workspace).await?.size;
-        return Ok(Box::pin(attempt(tenant, &settings, size, options, COMMAND_WAIT)).await?.0);
+        return Ok(attempt(tenant, &settings, size, options, COMMAND_WAIT).await?.0);
     }
     // A task of its own finishes the sync and releases the lock, even if the request ends first.
     let (sender, receiver) = oneshot::channel();
     let own = context.clone();
     let workspace = workspace.clone();
     context.host.spawn("ldap sync", async move {
-        let result = Box::pin(run_locked(Tenant { context: &own, workspace: &workspace }, options)).await;
+        let result = run_locked(Tenant { context: &own, workspace: &workspace }, options).await;
         job::wake(&own);
         // Nobody may be waiting any more. The status has the outcome.
         let _ = sender.send(result);
@@ -257,12 +257,13 @@ pub async fn run(context: &Context, workspace: &WorkspaceId, options: Options) -
 }
 
 /// Syncs a workspace and stores the outcome, unless another sync is running on any node.
+#[cluster::boxed]
 pub(super) async fn run_locked(tenant: Tenant<'_>, options: Options) -> Result<Report, Error> {
     let work = async {
         let settings = settings::require(tenant).await?;
         let before = status(tenant.context, tenant.workspace).await?;
-        let result = Box::pin(attempt(tenant, &settings, before.size, options, SYNC_TIMEOUT)).await;
-        Box::pin(record(tenant, before, result.as_ref().map(|(_, outcome)| outcome))).await?;
+        let result = attempt(tenant, &settings, before.size, options, SYNC_TIMEOUT).await;
+        record(tenant, before, result.as_ref().map(|(_, outcome)| outcome)).await?;
         result.map(|(report, _)| report)
     };
     match (Lock { tenant, id: "ldap-lock", key: "", ttl: LOCK_TTL, wait: LOCK_WAIT })
@@ -276,6 +277,7 @@ pub(super) async fn run_locked(tenant: Tenant<'_>, options: Options) -> Result<R
     }
 }
 
+#[cluster::boxed]
 async fn attempt(
     tenant: Tenant<'_>,
     settings: &Settings,
@@ -321,6 +323,7 @@ async fn attempt(
 }
 
 /// Stores the outcome. The first failure in a row, and each new gap, is audited and mailed to the owners.
+#[cluster::boxed]
 async fn record(tenant: Tenant<'_>, before: Status, outcome: Result<&Outcome, &Error>) -> Result<(), Error> {
     const FAILED: (&str, &str) = (
         "The sync with the directory has failed",

@@ -82,6 +82,7 @@ async fn list(reader: &mut Reader<'_>) -> Result<Listing, String> {
 }
 
 /// Returns a warning for each group that is missing, or has none of the people.
+#[cluster::boxed]
 async fn doubtful_groups(reader: &mut Reader<'_>, settings: &Settings, people: &[Person]) -> Vec<String> {
     let mut known = Groups::new(people, Filled::new());
     let mut warnings = Vec::new();
@@ -118,10 +119,11 @@ pub async fn run<'a>(
     workspace: &'a WorkspaceId,
     name: Option<&'a str>,
 ) -> Result<Report, Error> {
-    let work = Box::pin(report(Tenant { context, workspace }, name));
+    let work = report(Tenant { context, workspace }, name);
     context.host.timeout(TRIAL_TIMEOUT, work).await.map_err(|_| unusable(late()))?
 }
 
+#[cluster::boxed]
 async fn report(tenant: Tenant<'_>, name: Option<&str>) -> Result<Report, Error> {
     let settings = settings::require(tenant).await?;
     let mut report = Report::default();
@@ -148,7 +150,7 @@ async fn report(tenant: Tenant<'_>, name: Option<&str>) -> Result<Report, Error>
             report.people = Some(listing.people.len());
             report.warnings.extend(likely_mistake(&listing.people, &settings).map(str::to_owned));
             report.warnings.extend(person::unread_attributes(listing.people.iter()));
-            report.warnings.extend(Box::pin(doubtful_groups(&mut reader, &settings, &listing.people)).await);
+            report.warnings.extend(doubtful_groups(&mut reader, &settings, &listing.people).await);
         }
         Err(why) => report.warnings.push(format!("a sync would fail: {why}")),
     }

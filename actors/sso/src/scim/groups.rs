@@ -130,6 +130,7 @@ pub(super) async fn create(tenant: Tenant<'_>, body: &Value) -> Result<Value, Er
     locked(tenant, Box::pin(work)).await
 }
 
+#[cluster::boxed]
 pub(super) async fn change(tenant: Tenant<'_>, id: &str, change: Change<'_>) -> Result<Value, Error> {
     let work = async {
         let group = find(tenant, id).await?;
@@ -146,6 +147,7 @@ pub(super) async fn change(tenant: Tenant<'_>, id: &str, change: Change<'_>) -> 
     locked(tenant, Box::pin(work)).await
 }
 
+#[cluster::boxed]
 pub(super) async fn delete(tenant: Tenant<'_>, id: &str) -> Result<(), Error> {
     let work = async {
         let Group { group, .. } = find(tenant, id).await?;
@@ -158,6 +160,7 @@ pub(super) async fn delete(tenant: Tenant<'_>, id: &str) -> Result<(), Error> {
 }
 
 /// Removes a user from all groups.
+#[cluster::boxed]
 pub(super) async fn remove_member(tenant: Tenant<'_>, user: &UserId) -> Result<(), Error> {
     let work = async {
         for Group { id, mut group, .. } in all(tenant).await? {

@@ -186,11 +186,11 @@ pub(super) async fn list(tenant: Tenant<'_>, page: &mut Page<'_>) -> Result<(), 
 pub(super) async fn create(tenant: Tenant<'_>, body: &Value) -> Result<Value, Error> {
     let mut wanted = Kind::User.validate(body)?;
     wanted["active"] = (wanted["active"] != false).into();
-    let user = match Box::pin(matching::find_for_creation(tenant, &wanted)).await? {
+    let user = match matching::find_for_creation(tenant, &wanted).await? {
         Some(user) => user,
         None => Box::pin(add(tenant, &wanted)).await?,
     };
-    Box::pin(save(tenant, user, wanted, None)).await
+    save(tenant, user, wanted, None).await
 }
 
 /// Adds an account. The index chooses its id, so concurrent and repeated requests add only one.
@@ -227,14 +227,15 @@ async fn add(tenant: Tenant<'_>, wanted: &Value) -> Result<User, Error> {
     }
 
     let user = find(tenant, id.as_str()).await?;
-    Box::pin(profile::copy(tenant, &user, &Value::Null, wanted)).await?;
+    profile::copy(tenant, &user, &Value::Null, wanted).await?;
     Ok(user)
 }
 
+#[cluster::boxed]
 pub(super) async fn change(tenant: Tenant<'_>, id: &str, change: Change<'_>) -> Result<Value, Error> {
     let user = find(tenant, id).await?;
     if change.value_of(Kind::User, "active") != false {
-        return Box::pin(update(tenant, &user.id, change)).await;
+        return update(tenant, &user.id, change).await;
     }
     // This comes first, so that a fault in the rest of the request cannot keep a person signed in.
     if user.row.deactivated {
@@ -244,18 +245,19 @@ pub(super) async fn change(tenant: Tenant<'_>, id: &str, change: Change<'_>) -> 
         deactivate(tenant, &user, DEACTIVATE).await?;
     }
     for external_id in [&user.record.attributes[EXTERNAL_ID], &change.value_of(Kind::User, EXTERNAL_ID)] {
-        Box::pin(deactivate_linked(tenant, external_id)).await?;
+        deactivate_linked(tenant, external_id).await?;
     }
-    Box::pin(update(tenant, &user.id, change)).await.map_err(|error| error.and("The account is deactivated."))
+    update(tenant, &user.id, change).await.map_err(|error| error.and("The account is deactivated."))
 }
 
+#[cluster::boxed]
 async fn update(tenant: Tenant<'_>, id: &UserId, change: Change<'_>) -> Result<Value, Error> {
     let work = async {
         let user = find(tenant, id.as_str()).await?;
         let wanted = change.apply(Kind::User, &user.attributes())?;
         let is_removed = matches!(change, Change::Patch(_)) && wanted["active"].is_null();
         let removed_active = is_removed.then_some(!user.row.deactivated);
-        Box::pin(save(tenant, user, wanted, removed_active)).await
+        save(tenant, user, wanted, removed_active).await
     };
     locked(tenant, id, Box::pin(work)).await
 }
@@ -271,11 +273,12 @@ async fn locked<T>(
 }
 
 /// Deactivates an account and hides it from the directory. Its messages stay.
+#[cluster::boxed]
 pub(super) async fn delete(tenant: Tenant<'_>, id: &str) -> Result<(), Error> {
     let user = find(tenant, id).await?;
     deactivate(tenant, &user, "scim.user.delete").await?;
-    Box::pin(deactivate_linked(tenant, &user.record.attributes[EXTERNAL_ID])).await?;
-    Box::pin(groups::remove_member(tenant, &user.id)).await?;
+    deactivate_linked(tenant, &user.record.attributes[EXTERNAL_ID]).await?;
+    groups::remove_member(tenant, &user.id).await?;
 
     let hide = async {
         let record = find(tenant, id).await?.record;
@@ -295,6 +298,7 @@ async fn deactivate(tenant: Tenant<'_>, user: &User, verb: &str) -> Result<(), E
 
 /// Deactivates a second account of a leaver: the one to which the provider signs in this external id. An account to
 /// which the directory has given an id of its own is left to the requests about it.
+#[cluster::boxed]
 async fn deactivate_linked(tenant: Tenant<'_>, external_id: &Value) -> Result<(), Error> {
     if let Some(id) = aliases::user(tenant, text(external_id)).await?
         && let Some(linked) = read(tenant, id).await?
@@ -306,6 +310,7 @@ async fn deactivate_linked(tenant: Tenant<'_>, external_id: &Value) -> Result<()
     Ok(())
 }
 
+#[cluster::boxed]
 async fn save(
     tenant: Tenant<'_>,
     user: User,
@@ -323,7 +328,7 @@ async fn save(
     if record != user.record {
         make_unique(tenant, Some(&user.id), &before, &wanted).await?;
         tenant.audit("scim.user.update", subject.clone()).await?;
-        Box::pin(profile::copy(tenant, &user, &before, &wanted)).await?;
+        profile::copy(tenant, &user, &before, &wanted).await?;
         let record = Record { updated_us: tenant.context.host.now_us(), ..record };
         store(tenant, &user.id, &user.record.attributes, &record).await?;
     }
@@ -364,7 +369,7 @@ async fn make_unique(
     {
         let deleted = read(tenant, holder).await?.filter(|holder| !holder.is_listed());
         let deleted = deleted.ok_or_else(|| Error::taken("email address"))?;
-        Box::pin(profile::release_address(tenant, &deleted)).await?;
+        profile::release_address(tenant, &deleted).await?;
     }
     Ok(())
 }

@@ -102,7 +102,7 @@ struct Run {
 impl Run {
     async fn supervise(self) {
         let Self { context, job, .. } = &self;
-        let mut work = Box::pin(self.work());
+        let mut work = self.work();
         let result = loop {
             if let Ok(result) = context.host.timeout(HEARTBEAT, &mut work).await {
                 break Some(result);
@@ -165,6 +165,7 @@ impl Run {
         }
     }
 
+    #[cluster::boxed]
     async fn work(&self) -> anyhow::Result<Value> {
         let accepted = self.runner.accepted.try_acquire();
         let _accepted =

@@ -85,12 +85,12 @@ impl Source {
 
             self.host.spawn("backup", async move {
                 // A store that takes no writes needs its backup most.
-                if let Err(error) = Box::pin(sender.audit()).await {
+                if let Err(error) = sender.audit().await {
                     tracing::warn!(%error, "cannot record the backup in the audit log");
                 }
 
                 let mut staging = None;
-                let result = Box::pin(sender.send_backup(&mut staging)).await;
+                let result = sender.send_backup(&mut staging).await;
                 if let Some(mut staging) = staging {
                     staging.close().await;
                 }
@@ -158,6 +158,7 @@ impl Sender {
     }
 
     /// Records who is given a backup.
+    #[cluster::boxed]
     async fn audit(&self) -> Result<()> {
         let host = &self.source.host;
         let store: Arc<dyn Store> = match &self.source.origin {
@@ -199,6 +200,7 @@ impl Sender {
         }
     }
 
+    #[cluster::boxed]
     async fn send_backup(&mut self, staging: &mut Option<Staging>) -> Result<Summary> {
         let mut absent_before = BTreeSet::new();
         for _ in 0..SNAPSHOTS_MAX {

@@ -15,6 +15,7 @@ use tokio::sync::mpsc;
 
 /// Appends the source's entries to an audit log that the target already has, because `store migrate` has created it.
 /// Skips the entries that are there, so it can be repeated.
+#[cluster::boxed]
 pub(super) async fn merge(host: &Host, source: &dyn BulkStore, target: Arc<dyn Engine>) -> Result<()> {
     let wanted = entries(source).await?;
     let log = AuditLog::new(host.clone(), target.clone());

@@ -120,7 +120,7 @@ impl Source {
             }
         };
 
-        Box::pin(source.check_unused(request)).await?;
+        source.check_unused(request).await?;
         Ok(source)
     }
 
@@ -132,6 +132,7 @@ impl Source {
     }
 
     /// Fails if the database reports that nodes are connected to it.
+    #[cluster::boxed]
     pub(super) async fn check_unused(&self, request: &CopyRequest) -> Result<()> {
         let Self::Database { database, .. } = self else { return Ok(()) };
         let (others, silent) = database.other_users().await?;

@@ -29,6 +29,7 @@ async fn workspace_of(context: &Context, key: &SessionKey) -> Result<Option<Stri
 
 /// Returns the headers that apply a change. `used` is the key that the request selected, and `workspace` is that of a
 /// new session.
+#[cluster::boxed]
 pub(super) async fn apply(
     gateway: &Gateway,
     context: &Context,

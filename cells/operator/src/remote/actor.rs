@@ -113,6 +113,7 @@ pub(super) struct Attach(pub(super) Pipe);
 pub(super) struct Supervisor(pub(super) Operator);
 
 impl Supervisor {
+    #[cluster::boxed]
     async fn start_operator(&self, myself: &ActorRef<Attach>) -> Result<(), ActorProcessingErr> {
         Box::pin(Actor::spawn_linked(None, self.0.clone(), (), myself.get_cell())).await?;
         Ok(())
@@ -131,7 +132,7 @@ impl Actor for Supervisor {
     type Arguments = ();
 
     async fn pre_start(&self, myself: ActorRef<Attach>, _: ()) -> Result<Self::State, ActorProcessingErr> {
-        Box::pin(self.start_operator(&myself)).await?;
+        self.start_operator(&myself).await?;
         Self::start_server(&myself).await
     }
 
@@ -159,6 +160,6 @@ impl Actor for Supervisor {
             *server = Self::start_server(&myself).await?;
             return Ok(());
         }
-        Box::pin(self.start_operator(&myself)).await
+        self.start_operator(&myself).await
     }
 }

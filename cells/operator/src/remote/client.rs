@@ -50,7 +50,7 @@ pub(crate) fn send_request(node: &Path, request: &Request) -> Result<Reply, Oper
     };
     let run = || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let reply = runtime.block_on(Box::pin(exchange(&address, request)));
+        let reply = runtime.block_on(exchange(&address, request));
         // Do not wait for a name lookup that has outlasted the deadline.
         runtime.shutdown_background();
         reply
@@ -64,6 +64,7 @@ pub(crate) fn send_request(node: &Path, request: &Request) -> Result<Reply, Oper
 }
 
 #[allow(clippy::disallowed_methods)] // a CLI process has no `Host` to provide a clock
+#[cluster::boxed]
 async fn exchange(address: &RemoteAddress, request: &Request) -> Result<Reply, Failure> {
     let request = serde_json::to_vec(request).map_err(io::Error::from)?;
     if request.len() > LINE_BYTES_MAX {

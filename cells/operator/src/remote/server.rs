@@ -39,7 +39,7 @@ pub(crate) fn serve(host: &Host, links: &StreamLinks<TlsTransport>, dispatcher: 
         let server = server.clone();
         let address = connection.address;
         host.spawn("operator", async move {
-            if let Err(error) = Box::pin(server.serve_connection(connection)).await {
+            if let Err(error) = server.serve_connection(connection).await {
                 tracing::debug!(%address, %error, "remote operator connection ended");
             }
         });
@@ -47,6 +47,7 @@ pub(crate) fn serve(host: &Host, links: &StreamLinks<TlsTransport>, dispatcher: 
 }
 
 impl Server {
+    #[cluster::boxed]
     async fn serve_connection(&self, connection: OperatorConnection) -> io::Result<()> {
         let certificate = connection.certificate_id();
         let OperatorConnection { mut stream, address, operator } = connection;

@@ -55,6 +55,7 @@ impl GuardedConnector {
         Self { host, config, network, tls }
     }
 
+    #[cluster::boxed]
     async fn open(&self, url: &Uri) -> Result<RoutedStream, DeliveryError> {
         let target = Target::parse(&url.to_string())?;
         let route = Route::of(&self.network, &self.config, &target);
@@ -62,7 +63,7 @@ impl GuardedConnector {
             Route::Direct => self.connect(resolve(&self.config, &target.name, target.port).await?).await,
             Route::TunnelToAddress(via) => {
                 let addresses = resolve(&self.config, &target.name, target.port).await?;
-                Box::pin(self.tunnel_to_any(via, addresses)).await
+                self.tunnel_to_any(via, addresses).await
             }
             Route::TunnelToName(via) => {
                 proxy::check_name(&self.host, &self.config, &target).await?;
@@ -115,6 +116,7 @@ impl GuardedConnector {
         proxy::tunnel(stream, via.basic_auth(), &authority).await
     }
 
+    #[cluster::boxed]
     async fn tunnel_to_any(
         &self,
         via: &Intercept,
@@ -142,7 +144,7 @@ impl tower_service::Service<Uri> for GuardedConnector {
         let connector = self.clone();
         let limit = Duration::from_millis(self.config.timeout_ms);
         async move {
-            let stream = connector.host.timeout(limit, Box::pin(connector.open(&url))).await;
+            let stream = connector.host.timeout(limit, connector.open(&url)).await;
             stream.map_err(|_| connect_timeout(&connector.config))?
         }
         .boxed()
@@ -219,7 +221,7 @@ mod tests {
                 }
             };
             let connector = GuardedConnector::new(host, Config::default(), network);
-            let ((), tunnel) = tokio::join!(proxy, Box::pin(connector.tunnel_to_any(&via, vec![other, own])));
+            let ((), tunnel) = tokio::join!(proxy, connector.tunnel_to_any(&via, vec![other, own]));
             let mut text = String::new();
             tunnel.unwrap().read_to_string(&mut text).await.unwrap();
             assert_eq!(text, "hello");

@@ -123,6 +123,7 @@ fn next_cookie(result: &LdapResult) -> Option<Vec<u8>> {
 }
 
 /// Adds a page to `found`. Returns the server's result, or `None` if the page was left unfinished at the limit.
+#[cluster::boxed]
 async fn read_page(
     mut ldap: Ldap,
     search: &Search<'_>,
@@ -185,7 +186,7 @@ impl Connection for Ldap3Connection {
             let mut found = Found::default();
             let mut cookie = Vec::new();
             for _ in 0..PAGES_MAX {
-                let page = Box::pin(read_page(self.ldap.clone(), &search, cookie, &mut found));
+                let page = read_page(self.ldap.clone(), &search, cookie, &mut found);
                 let Some(result) = self.run(page).await? else { return Ok(found) };
                 check(&result)?;
                 cookie = next_cookie(&result).ok_or_else(malformed)?;

@@ -97,6 +97,7 @@ impl SmtpMailer {
         Ok(builder.build())
     }
 
+    #[cluster::boxed]
     pub(super) async fn check_login(&self) -> Result<(), String> {
         let transport = self.transport().await.map_err(|error| error.to_string())?;
         match transport.test_connection().await {

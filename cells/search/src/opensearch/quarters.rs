@@ -70,11 +70,12 @@ impl OpenSearchIndex {
     }
 
     /// Returns the list, after creating the indexes that messages with these timestamps need.
+    #[cluster::boxed]
     pub(super) async fn quarters(&self, times: &[Micros]) -> Result<Quarters, ConsumerError> {
         let mut created = BTreeSet::new();
         for _ in 0..ATTEMPTS_MAX {
             let Some(mut quarters) = self.read_quarters().await? else {
-                Box::pin(self.start_quarters()).await?;
+                self.start_quarters().await?;
                 continue;
             };
             let mut missing: BTreeSet<u32> = times.iter().filter_map(|us| quarters.of(*us)).collect();
@@ -109,6 +110,7 @@ impl OpenSearchIndex {
     }
 
     /// Gives the main index a list that starts after its newest message, and deletes the quarters of earlier ones.
+    #[cluster::boxed]
     async fn start_quarters(&self) -> Result<(), ConsumerError> {
         let main = self.main();
         let family = format!("{}-{FORMAT}.q", self.name);
@@ -142,6 +144,7 @@ impl OpenSearchIndex {
 
     /// Creates the main index if it is missing. If a listed quarter is missing, replaces the main index, whose cursors
     /// are then ahead of the documents.
+    #[cluster::boxed]
     pub(super) async fn replace_missing(&self, missing: &str) -> Result<(), ConsumerError> {
         let listed = self.read_quarters().await?.map(|quarters| quarters.names()).unwrap_or_default();
         if listed.iter().any(|name| missing.starts_with(name.as_str())) {

@@ -117,7 +117,7 @@ async fn migrate(database: &Database, dry_run: bool, json: bool) -> Result<()> {
     }
     if !dry_run
         && !steps.is_empty()
-        && let Err(error) = Box::pin(record_migration(database)).await
+        && let Err(error) = record_migration(database).await
     {
         eprintln!("waggle: warning: the migration is done, but is not in the audit log: {error}");
     }
@@ -139,6 +139,7 @@ async fn migrate(database: &Database, dry_run: bool, json: bool) -> Result<()> {
     print(&text)
 }
 
+#[cluster::boxed]
 async fn record_migration(database: &Database) -> Result<()> {
     let host = database.host().clone();
     let limits = database.limits();

@@ -166,8 +166,7 @@ impl CassandraStore {
         let period = |minute: u64| (minute + u64::from(slot.number())) / PRUNE_MINUTES;
         if previous > 0
             && period(minute) != period(previous)
-            && let Err(error) =
-                Box::pin(self.prune_active(slot, minute.saturating_sub(ACTIVE_MINUTES_MAX))).await
+            && let Err(error) = self.prune_active(slot, minute.saturating_sub(ACTIVE_MINUTES_MAX)).await
         {
             tracing::warn!(%slot, %error, "failed to delete expired rows of active logs; will retry in a day");
         }
@@ -175,6 +174,7 @@ impl CassandraStore {
     }
 
     /// Deletes a slot's rows before a minute. The next call completes one that failed.
+    #[cluster::boxed]
     async fn prune_active(&self, slot: Slot, oldest: u64) -> Result<()> {
         let delete_before =
             |number| Change::DeleteRange { from: KEY_MIN.to_vec(), before: keys::number(number) };

@@ -137,7 +137,7 @@ impl CassandraStore {
         self.write(writes).await?;
 
         if buckets.iter().zip(0u64..).any(|(bucket, number)| bucket.first_seq != number * BUCKET_ROWS + 1) {
-            Box::pin(self.move_keys(log, base, buckets, last.head.tail)).await?;
+            self.move_keys(log, base, buckets, last.head.tail).await?;
         }
         if let Some(bucket @ 1..) = buckets.iter().position(|bucket| !bucket.dropped) {
             let first = Progress { position: buckets[bucket].first_seq, bucket: bucket as u32 };
@@ -156,6 +156,7 @@ impl CassandraStore {
     }
 
     /// Moves imported idempotency keys to their buckets. They arrive first, and are stored as if all buckets were full.
+    #[cluster::boxed]
     async fn move_keys(&self, log: &LogId, base: u64, buckets: &[Bucket], tail: u64) -> Result<()> {
         let at = |bucket: u32| keys::of_log(Table::IdempotencyKey, log, bucket);
         let stamp = stamp(base, Phase::Retention);

@@ -103,6 +103,7 @@ impl CassandraStore {
         self.write(writes).await
     }
 
+    #[cluster::boxed]
     async fn read_tries(&self, select: Select) -> Result<Vec<CapturedAppend>> {
         let mut tries = Vec::new();
         let mut last_tail = None;
@@ -122,6 +123,7 @@ impl CassandraStore {
         Ok(tries)
     }
 
+    #[cluster::boxed]
     async fn read_retention(&self, id: u64, last_round: u64) -> Result<Vec<Retention>> {
         let select = partition(id, SHARDS).between(0, last_round, PAGE_ROWS_MAX);
         let decode = |row: CapturedRetention| {
@@ -175,11 +177,11 @@ impl CaptureStore for CassandraStore {
     ) -> ScanFuture<'_, Vec<CapturedAppend>> {
         let (at, from) = place(id, log, first);
         let (_, before) = place(id, log, end);
-        Box::pin(self.read_tries(Select { from, before, ..at.all(PAGE_APPENDS + 1) }))
+        self.read_tries(Select { from, before, ..at.all(PAGE_APPENDS + 1) })
     }
 
     fn captured_retention(&self, id: u64, last_round: u64) -> ScanFuture<'_, Vec<Retention>> {
-        Box::pin(self.read_retention(id, last_round))
+        self.read_retention(id, last_round)
     }
 
     fn event_rows(&self, log: &LogId, seqs: Vec<u64>) -> ScanFuture<'_, Vec<Option<LogRow>>> {

@@ -178,7 +178,7 @@ impl CassandraStore {
         }
 
         let mut page = chunker.take();
-        page.extend(Box::pin(self.last_rows(log, &cursor, purpose)).await?);
+        page.extend(self.last_rows(log, &cursor, purpose).await?);
         Ok((page, None))
     }
 
@@ -238,6 +238,7 @@ impl CassandraStore {
     }
 
     /// Returns a log's single rows and its buckets, after verifying that the export has missed no event.
+    #[cluster::boxed]
     async fn last_rows(&self, log: &LogId, cursor: &Cursor, purpose: Purpose) -> Result<Vec<Row>> {
         let mut rows = Vec::from_iter(self.conversation_row(log, purpose).await?);
         let due = self.due(log).await?;

@@ -13,6 +13,7 @@ const FOLLOWED: &str = "followed";
 
 impl CassandraStore {
     /// Implements [`actors_store::Store::record_followed`].
+    #[cluster::boxed]
     pub(super) async fn write_followed(self, heads: Vec<(LogId, Head)>) -> Result<usize> {
         let reads = heads.iter().map(|(log, _)| self.settle(log, ReadMode::Quorum)).collect();
         let stored = all(reads).await?;

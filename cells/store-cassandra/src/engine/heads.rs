@@ -71,7 +71,7 @@ impl CassandraStore {
         log: &LogId,
         mode: ReadMode,
     ) -> Result<Option<LogHead>, StoreError> {
-        let Some(head) = Box::pin(self.read_head(log, mode)).await? else { return Ok(None) };
+        let Some(head) = self.read_head(log, mode).await? else { return Ok(None) };
         if head.is_attached() {
             // An append to this process's journal trusts the cache, so only the holder of the log's turn may fill it.
             if !self.0.journals.is_own(head.journal) {
@@ -93,7 +93,7 @@ impl CassandraStore {
 
     /// Like [`Self::settle_any`] with a serial read, for a caller that has the log's turn.
     pub(super) async fn settle_in_turn(&self, log: &LogId) -> Result<Option<LogHead>, StoreError> {
-        let Some(head) = Box::pin(self.read_head(log, ReadMode::Serial)).await? else { return Ok(None) };
+        let Some(head) = self.read_head(log, ReadMode::Serial).await? else { return Ok(None) };
         if head.is_attached() {
             self.0.heads.lock().replace(log, &head);
         } else {
@@ -103,6 +103,7 @@ impl CassandraStore {
     }
 
     /// Reads a head. Caches it if a watermark or the log's marker shows that it is settled.
+    #[cluster::boxed]
     async fn read_head(&self, log: &LogId, mode: ReadMode) -> Result<Option<LogHead>, StoreError> {
         let name = keys::log_name(log);
         let cached = self.0.heads.lock().get(log).map_or(0, LogHead::position);
@@ -145,11 +146,11 @@ impl CassandraStore {
         log: &LogId,
         mode: ReadMode,
     ) -> Result<Option<LogHead>, StoreError> {
-        if let Some(head) = Box::pin(self.follow_cached(log)).await? {
+        if let Some(head) = self.follow_cached(log).await? {
             return Ok(Some(head));
         }
         match self.stored_head(&keys::log_name(log), mode).await? {
-            Some(head) if head.is_attached() => Box::pin(self.follow(log, head)).await.map(Some),
+            Some(head) if head.is_attached() => self.follow(log, head).await.map(Some),
             head => Ok(head),
         }
     }

@@ -86,6 +86,7 @@ impl Writes {
 }
 
 impl CassandraStore {
+    #[cluster::boxed]
     pub(super) async fn read_workspace(self, id: WorkspaceId) -> Result<Option<WorkspaceRow>> {
         let partition = if self.check_migrated().await? {
             keys::of_workspace(Table::Workspace, &id)
@@ -95,6 +96,7 @@ impl CassandraStore {
         self.record(partition, keys::text(id.as_str())).await
     }
 
+    #[cluster::boxed]
     pub(super) async fn read_named(self, name: String) -> Result<Vec<(WorkspaceId, WorkspaceRow)>> {
         if !self.check_migrated().await? {
             return indexes::scan_names(&self, name).await;
@@ -107,6 +109,7 @@ impl CassandraStore {
         Ok(found.filter(|(_, row)| is_named(row, &name)).collect())
     }
 
+    #[cluster::boxed]
     pub(super) async fn read_workspace_tokens(
         &self,
         workspace: WorkspaceId,
@@ -133,6 +136,7 @@ impl CassandraStore {
         }
     }
 
+    #[cluster::boxed]
     pub(super) async fn read_due_in(
         &self,
         slots: BTreeSet<Slot>,

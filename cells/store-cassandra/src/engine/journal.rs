@@ -201,6 +201,7 @@ impl CassandraStore {
     }
 
     /// Returns once the journal holds neither the append that wrote this head nor an earlier one of the log.
+    #[cluster::boxed]
     pub(super) async fn remove_from_journal(&self, log: &LogId, head: &LogHead) -> Result<(), StoreError> {
         for _ in 0..REPLACEMENT_CHECKS_MAX {
             let journal = self.read_journal(head.journal).await?;

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 impl CassandraStore {
     /// Erases a log's outdated content up to its settled tail, unless that has been done.
+    #[cluster::boxed]
     pub(super) async fn erase_old_versions(&self, log: &LogId, head: &LogHead) -> Result<()> {
         let tail = head.head.tail;
         if log.workspace.as_str() == audit_log::WORKSPACE

@@ -67,6 +67,7 @@ impl CassandraStore {
         self.0.is_replicating.load(Relaxed)
     }
 
+    #[cluster::boxed]
     pub(super) async fn answer(self, request: Request) -> Result<Response> {
         match request {
             Request::Outbox(log, after, limit) => {

@@ -65,7 +65,7 @@ impl CassandraStore {
             self.write(Writes::progress(log, head.base, LOG_DELETED, new_first)).await?;
         }
 
-        Box::pin(self.erase_old_versions(log, &head)).await?;
+        self.erase_old_versions(log, &head).await?;
         Ok((new_first.bucket - first.bucket) as usize)
     }
 
@@ -91,7 +91,7 @@ impl CassandraStore {
         for bucket in first.bucket..=boundary {
             let is_whole = bucket < boundary;
             let stamp = if is_whole { final_stamp(&head) } else { stamp(head.position(), Phase::Retention) };
-            messages += Box::pin(self.drop_views_of(log, bucket, last_us, is_whole, stamp)).await?;
+            messages += self.drop_views_of(log, bucket, last_us, is_whole, stamp).await?;
             if is_whole {
                 let next = Progress { position: u64::from(bucket) + 1, bucket: bucket + 1 };
                 self.write(Writes::progress(log, head.base, VIEWS_FIRST, next)).await?;
@@ -101,6 +101,7 @@ impl CassandraStore {
     }
 
     /// Drops a bucket's rows up to `last_us`, and returns the number of messages among them.
+    #[cluster::boxed]
     async fn drop_views_of(
         &self,
         log: &LogId,
@@ -153,7 +154,7 @@ impl CassandraStore {
     /// Removes the redo record of a settled head, which holds a copy of the last messages.
     pub(super) async fn clear_redo(&self, log: &LogId, head: &LogHead) -> Result<()> {
         if head.is_attached() {
-            return Box::pin(self.remove_from_journal(log, head)).await;
+            return self.remove_from_journal(log, head).await;
         }
         let key = keys::log_name(log);
         let position = head.position();

@@ -26,7 +26,7 @@ impl CassandraStore {
                     .await?;
             let used = head.as_ref().filter(|head| !head.is_vacant());
             self.take_over(log, used).await?;
-            let snapshot = Box::pin(self.rows_at(log, used, first.position, with_keys)).await?;
+            let snapshot = self.rows_at(log, used, first.position, with_keys).await?;
             let now = self.current_head(log, ReadMode::Quorum).await?;
             if now.map(|now| now.position()) == head.map(|head| head.position())
                 || planted!(SnapshotNotRechecked)
@@ -37,6 +37,7 @@ impl CassandraStore {
         Err(StoreError::Busy)
     }
 
+    #[cluster::boxed]
     async fn rows_at(
         &self,
         log: &LogId,

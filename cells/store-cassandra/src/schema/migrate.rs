@@ -62,7 +62,7 @@ impl Database {
         let report = self.check().await?;
         report.require_conditional_writes()?;
         let is_upgrade = pending[0].version > 1;
-        if is_upgrade && let (older @ 1.., _) = Box::pin(self.older_users()).await {
+        if is_upgrade && let (older @ 1.., _) = self.older_users().await {
             return Err(OpenError::OlderUsers(self.keyspace.clone(), older));
         }
 
@@ -75,7 +75,7 @@ impl Database {
         let cql = cql::schema_cql(&self.keyspace);
         let holder = self.host.entropy().next_u64().cast_signed();
         self.lock(&cql.lock, holder).await?;
-        let migrated = Box::pin(self.migrate_locked(&cql, holder, is_upgrade)).await;
+        let migrated = self.migrate_locked(&cql, holder, is_upgrade).await;
         // If this fails, the lock expires.
         let _ = self.conditional(&cql.unlock, (holder,)).await;
         migrated?;
@@ -121,6 +121,7 @@ impl Database {
         Ok(())
     }
 
+    #[cluster::boxed]
     async fn migrate_locked(
         &self,
         cql: &cql::SchemaCql,
@@ -143,7 +144,7 @@ impl Database {
                 Box::pin(self.build_indexes(is_upgrade)).await?;
             }
             if version == JOURNAL_VERSION {
-                let store = Box::pin(self.engine()).await?;
+                let store = self.engine().await?;
                 Box::pin(store.enable_journals()).await.map_err(during("enable the journals"))?;
             }
 
@@ -164,13 +165,14 @@ impl Database {
 
     async fn build_indexes(&self, is_upgrade: bool) -> Result<(), OpenError> {
         // An older node that the first check missed may have sent an append just before it was locked out.
-        if is_upgrade && Box::pin(self.older_users()).await != (0, Vec::new()) {
+        if is_upgrade && self.older_users().await != (0, Vec::new()) {
             self.host.sleep(STATEMENT_DRAIN).await;
         }
-        let store = Box::pin(self.engine()).await?;
+        let store = self.engine().await?;
         store.build_indexes().await.map_err(|error| OpenError::Indexing(error.to_string()))
     }
 
+    #[cluster::boxed]
     async fn engine(&self) -> Result<CassandraStore, OpenError> {
         let driver = Driver::prepare(self.session.clone(), &self.keyspace, None).await;
         let driver = Arc::new(driver.map_err(during("prepare the statements"))?);

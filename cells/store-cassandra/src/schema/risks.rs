@@ -18,6 +18,7 @@ fn parse_size(text: &str) -> Option<usize> {
 
 impl Database {
     /// Returns the replication of `system_auth`, if logins depend on it. ScyllaDB keeps its roles on every node.
+    #[cluster::boxed]
     pub(super) async fn auth_replication(&self) -> Result<BTreeMap<String, String>, OpenError> {
         if self.config.username.is_empty() || self.is_scylla() {
             return Ok(BTreeMap::new());

@@ -46,6 +46,7 @@ impl RowStore {
         Ok(spans)
     }
 
+    #[cluster::boxed]
     pub(super) async fn read_changes(
         self,
         from: BTreeMap<Slot, u64>,
@@ -73,6 +74,7 @@ impl RowStore {
         Ok(page_of(rows, limit))
     }
 
+    #[cluster::boxed]
     pub(super) async fn read_last_active(
         self,
         slots: BTreeSet<Slot>,

@@ -17,6 +17,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 impl RowStore {
+    #[cluster::boxed]
     pub(super) async fn append_in_order(self, append: Arc<Append>) -> Result<Appended> {
         let key = Kind::Head.of(&append.log);
         let mut known = self.known_head(&append.log).lock_owned().await;
@@ -61,6 +62,7 @@ impl RowStore {
     }
 
     /// Implements [`actors_store::Store::record_followed`]. The changes wait together, so they share transactions.
+    #[cluster::boxed]
     pub(super) async fn write_followed(self, heads: Vec<(LogId, Head)>) -> Result<usize> {
         let writes = heads.iter().map(|(log, head)| self.swap_followed(log, head));
         Ok(try_join_all(writes).await?.into_iter().filter(|is_swapped| *is_swapped).count())

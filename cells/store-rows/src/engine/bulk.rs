@@ -81,6 +81,7 @@ impl RowStore {
         self.add_views(change, log, &views).await
     }
 
+    #[cluster::boxed]
     async fn import_log(self, log: LogId, rows: Vec<Row>) -> Result<()> {
         let mut change = Change::default();
         let head = head_bytes(&log, &rows);
@@ -91,6 +92,7 @@ impl RowStore {
         self.rows.write(change).await.map(drop)
     }
 
+    #[cluster::boxed]
     async fn import_shared(self, rows: Vec<Row>) -> Result<()> {
         let mut change = Change::default();
         let mut partitions = BTreeMap::<u16, SlotsRecord>::new();
@@ -128,6 +130,7 @@ impl RowStore {
         self.rows.write(change).await.map(drop)
     }
 
+    #[cluster::boxed]
     async fn send_log(self, log: LogId, to: ChunkSender) -> Result<()> {
         let buckets = self.all_buckets(&log).await?;
         let mut cursor = ExportCursor::start(&buckets).unwrap_or_default();
@@ -141,6 +144,7 @@ impl RowStore {
         }
     }
 
+    #[cluster::boxed]
     async fn send_shared(self, to: ChunkSender) -> Result<()> {
         for prefix in [whole_view(View::Token), Kind::Active.all(), Kind::Slots.all(), Kind::Cell.all()] {
             let mut rest = Range::prefixed(&prefix);
@@ -171,15 +175,15 @@ impl BulkStore for RowStore {
 
     fn export(&self, part: &Part, to: ChunkSender) -> StoreFuture<()> {
         match part {
-            Part::Log(log) => Box::pin(self.clone().send_log(log.clone(), to)),
-            Part::Shared => Box::pin(self.clone().send_shared(to)),
+            Part::Log(log) => self.clone().send_log(log.clone(), to),
+            Part::Shared => self.clone().send_shared(to),
         }
     }
 
     fn import(&self, part: &Part, rows: Vec<Row>) -> StoreFuture<()> {
         match part {
-            Part::Log(log) => Box::pin(self.clone().import_log(log.clone(), rows)),
-            Part::Shared => Box::pin(self.clone().import_shared(rows)),
+            Part::Log(log) => self.clone().import_log(log.clone(), rows),
+            Part::Shared => self.clone().import_shared(rows),
         }
     }
 }

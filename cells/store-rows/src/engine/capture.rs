@@ -68,6 +68,7 @@ impl RowStore {
     }
 
     /// Drops old events, and records that.
+    #[cluster::boxed]
     pub(super) async fn drop_buckets_captured(
         self,
         log: LogId,
@@ -82,6 +83,7 @@ impl RowStore {
     }
 
     /// Drops old messages. It records that first, because a backup may read a part of the result.
+    #[cluster::boxed]
     pub(super) async fn drop_messages_captured(self, log: LogId, before_us: Micros) -> Result<usize> {
         self.capture_retention(&log, before_us).await?;
         self.drop_messages(&log, before_us).await
@@ -117,6 +119,7 @@ impl RowStore {
         Ok(())
     }
 
+    #[cluster::boxed]
     async fn read_retention(&self, id: u64, last_round: u64) -> Result<Vec<Retention>> {
         let prefix = Kind::CapturedRetention.all().u64(id);
         let mut rest = Range::prefixed(&prefix);
@@ -174,7 +177,7 @@ impl CaptureStore for RowStore {
     }
 
     fn captured_retention(&self, id: u64, last_round: u64) -> ScanFuture<'_, Vec<Retention>> {
-        Box::pin(self.read_retention(id, last_round))
+        self.read_retention(id, last_round)
     }
 
     fn event_rows(&self, log: &LogId, seqs: Vec<u64>) -> ScanFuture<'_, Vec<Option<LogRow>>> {

@@ -51,6 +51,7 @@ pub(super) fn update(change: &mut Change, log: &LogId, write: &ViewWrite) {
 }
 
 impl RowStore {
+    #[cluster::boxed]
     pub(super) async fn find_workspaces(self, name: String) -> Result<Vec<(WorkspaceId, WorkspaceRow)>> {
         let prefix = Kind::WorkspaceByName.all().u64(name_bucket(&name));
         let [found] = self.fetch([Range::prefixed(&prefix)]).await?;
@@ -89,6 +90,7 @@ impl RowStore {
         }
     }
 
+    #[cluster::boxed]
     pub(super) async fn find_due(
         &self,
         slots: BTreeSet<Slot>,

@@ -65,6 +65,7 @@ impl RowStore {
         Ok(keys)
     }
 
+    #[cluster::boxed]
     pub(super) async fn read_keys(self, log: LogId, bucket: u32) -> Result<Vec<KeyRecord>> {
         let keys =
             [Kind::Head.of(&log), bucket_key(&log, bucket), bucket_key(&log, bucket.saturating_add(1))];

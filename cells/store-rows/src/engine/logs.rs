@@ -68,6 +68,7 @@ pub(super) fn empty_page() -> LogPage {
 }
 
 impl RowStore {
+    #[cluster::boxed]
     pub(super) async fn read_log(self, log: LogId, after: u64, limit: usize) -> Result<LogPage> {
         let ranges = [
             Range::single(&Kind::Head.of(&log)),

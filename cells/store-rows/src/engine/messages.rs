@@ -21,6 +21,7 @@ pub(super) fn reaction_name(rest: &mut KeyReader) -> Option<(Micros, String, Use
 }
 
 impl RowStore {
+    #[cluster::boxed]
     pub(super) async fn read_messages(
         self,
         prefix: Key,
@@ -44,6 +45,7 @@ impl RowStore {
         Ok(rows)
     }
 
+    #[cluster::boxed]
     pub(super) async fn read_message(self, log: LogId, us: Micros) -> Result<Option<MessageRow>> {
         let ranges = [View::Message, View::ReplyOf].map(|view| Range::single(&view_of(view, &log).u64(us)));
         let [shown, parent] = self.fetch(ranges).await?;

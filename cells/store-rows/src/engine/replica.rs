@@ -25,6 +25,7 @@ fn without_head(log: &LogId) -> Change {
 }
 
 impl RowStore {
+    #[cluster::boxed]
     pub(super) async fn serve_replica(self, request: Request) -> Result<Response> {
         match request {
             Request::Outbox(log, after, limit) => return self.read_outbox(&log, after, limit).await,

@@ -138,6 +138,7 @@ impl Login {
 impl RowStore {
     /// Reads the head with the views, and then the rows that end at that head. The directory has at most `buckets_max`
     /// buckets, and only their keys are read.
+    #[cluster::boxed]
     pub(super) async fn read_activation(self, log: LogId, buckets_max: usize) -> Result<ActivationSnapshot> {
         let ranges = [logs::bucket_ranges(&log, buckets_max).into(), aggregate_ranges(&log)].concat();
         let found = self.fetch_all(&ranges, Filter::default()).await?;
@@ -168,6 +169,7 @@ impl RowStore {
         Ok(snapshot)
     }
 
+    #[cluster::boxed]
     pub(super) async fn read_logins(self, hashes: Vec<String>) -> Result<Vec<Option<LoginSnapshot>>> {
         let is_sharded = self.rows.is_sharded();
         let mut logins: Vec<Login> =

@@ -31,10 +31,10 @@ impl Store for RowStore {
     }
     fn append_shared(&self, append: Arc<Append>) -> StoreFuture<Appended> {
         fence::assert_valid_append(&append);
-        Box::pin(self.clone().append_in_order(append))
+        self.clone().append_in_order(append)
     }
     fn record_followed(&self, heads: Vec<(LogId, Head)>) -> StoreFuture<usize> {
-        Box::pin(self.clone().write_followed(heads))
+        self.clone().write_followed(heads)
     }
     fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>> {
         Box::pin(
@@ -47,29 +47,25 @@ impl Store for RowStore {
         Box::pin(found.map_ok(|all| all.into_iter().map(|record| Some(record?.head)).collect()))
     }
     fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
-        Box::pin(self.clone().read_activation(log.clone(), READ_ROWS_MAX))
+        self.clone().read_activation(log.clone(), READ_ROWS_MAX)
     }
     fn activation_state(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
-        Box::pin(self.clone().read_activation(log.clone(), 0))
+        self.clone().read_activation(log.clone(), 0)
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
-        Box::pin(self.clone().read_log(log.clone(), after, limit))
+        self.clone().read_log(log.clone(), after, limit)
     }
     fn keys(&self, log: &LogId, bucket: u32) -> StoreFuture<Vec<KeyRecord>> {
-        Box::pin(self.clone().read_keys(log.clone(), bucket))
+        self.clone().read_keys(log.clone(), bucket)
     }
     fn directory(&self, log: &LogId, limit: usize) -> StoreFuture<Vec<(u32, BucketRow)>> {
         Box::pin(self.clone().read_buckets(log.clone(), rows_max(limit)).map_ok(logs::directory))
     }
     fn messages(&self, log: &LogId, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        Box::pin(self.clone().read_messages(view_of(View::Message, log), range, PageSize::UNBOUNDED))
+        self.clone().read_messages(view_of(View::Message, log), range, PageSize::UNBOUNDED)
     }
     fn thread(&self, log: &LogId, parent_us: Micros, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        Box::pin(self.clone().read_messages(
-            view_of(View::Thread, log).u64(parent_us),
-            range,
-            PageSize::UNBOUNDED,
-        ))
+        self.clone().read_messages(view_of(View::Thread, log).u64(parent_us), range, PageSize::UNBOUNDED)
     }
     fn message_page(
         &self,
@@ -82,10 +78,10 @@ impl Store for RowStore {
         } else {
             view_of(View::Thread, log).u64(parent_us)
         };
-        Box::pin(self.clone().read_messages(prefix, range, PageSize::BOUNDED))
+        self.clone().read_messages(prefix, range, PageSize::BOUNDED)
     }
     fn message(&self, log: &LogId, us: Micros) -> StoreFuture<Option<MessageRow>> {
-        Box::pin(self.clone().read_message(log.clone(), us))
+        self.clone().read_message(log.clone(), us)
     }
     fn reactions(&self, log: &LogId, from_us: Micros, to_us: Micros) -> StoreFuture<Vec<ReactionCount>> {
         self.count_reactions(log, from_us, to_us)
@@ -176,7 +172,7 @@ impl Store for RowStore {
         self.get(&view_of(View::Workspace, &LogId::of_workspace(id)))
     }
     fn workspaces_named(&self, name: &str) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
-        Box::pin(self.clone().find_workspaces(name.to_owned()))
+        self.clone().find_workspaces(name.to_owned())
     }
     fn workspace_page(
         &self,
@@ -206,7 +202,7 @@ impl Store for RowStore {
         })
     }
     fn login_snapshots(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
-        Box::pin(self.clone().read_logins(hashes))
+        self.clone().read_logins(hashes)
     }
     fn item(&self, log: &LogId, kind: ItemKind, id: &str) -> StoreFuture<Option<ItemRow>> {
         self.get(&RowName::Item(kind, id).key(view_of(View::Item, log)))
@@ -243,7 +239,7 @@ impl Store for RowStore {
         after: Option<LogId>,
         limit: usize,
     ) -> ScanFuture<'_, ListPage<LogId, Micros>> {
-        Box::pin(self.find_due(slots.clone(), until_us, after, limit))
+        self.find_due(slots.clone(), until_us, after, limit)
     }
     fn newest_changes(&self, slots: &BTreeSet<Slot>) -> StoreFuture<Option<BTreeMap<Slot, u64>>> {
         let spans = self.clone().last_minutes(slots.clone());
@@ -257,7 +253,7 @@ impl Store for RowStore {
         after: Option<(ChangeKey, LogId)>,
         limit: usize,
     ) -> StoreFuture<ListPage<ChangeKey, LogId>> {
-        Box::pin(self.clone().read_changes(from.clone(), after, limit))
+        self.clone().read_changes(from.clone(), after, limit)
     }
     fn active(&self, slot: Slot, minute: u64) -> StoreFuture<Vec<LogId>> {
         self.scan(Range::prefixed(&Kind::Active.of_slot(slot).u64(minute)), |found| {
@@ -270,15 +266,15 @@ impl Store for RowStore {
         after: Option<LogId>,
         limit: usize,
     ) -> StoreFuture<ListPage<LogId, Head>> {
-        Box::pin(self.clone().read_last_active(slots.clone(), after, limit))
+        self.clone().read_last_active(slots.clone(), after, limit)
     }
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize> {
-        Box::pin(self.clone().drop_buckets_captured(log.clone(), before_us, keep))
+        self.clone().drop_buckets_captured(log.clone(), before_us, keep)
     }
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {
-        Box::pin(self.clone().drop_messages_captured(log.clone(), before_us))
+        self.clone().drop_messages_captured(log.clone(), before_us)
     }
     fn replica(&self, request: replica::Request) -> StoreFuture<replica::Response> {
-        Box::pin(self.clone().serve_replica(request))
+        self.clone().serve_replica(request)
     }
 }

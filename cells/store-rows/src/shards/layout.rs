@@ -52,6 +52,7 @@ fn as_conversations(mut listed: Vec<Entry>) -> Vec<Entry> {
 pub(super) struct Layout(pub Session);
 
 impl Layout {
+    #[cluster::boxed]
     async fn read_all(&self, ranges: &[Range], filter: Filter) -> Result<Vec<Vec<Entry>>> {
         let mut ranges = Vec::from_iter(ranges.iter().cloned().map(placed));
         let positions = |ranges: &[Range], kind: u8, is_single: bool| {
@@ -105,6 +106,7 @@ impl Layout {
 
     /// Applies the part of a change that has the place of its last swap atomically, and the other parts before it.
     /// Those are conditions, or rows that do no harm alone.
+    #[cluster::boxed]
     async fn write_all(&self, change: Change) -> Result<bool> {
         for step in change.steps.iter().filter(|step| ends_conversation(step)) {
             self.settle(&step.key).await?;
@@ -205,11 +207,11 @@ impl Rows for Layout {
     }
 
     fn read<'a>(&'a self, ranges: &'a [Range], filter: Filter) -> RowsFuture<'a, Vec<Vec<Entry>>> {
-        Box::pin(self.read_all(ranges, filter))
+        self.read_all(ranges, filter)
     }
 
     fn write(&self, change: Change) -> RowsFuture<'_, bool> {
-        Box::pin(self.write_all(change))
+        self.write_all(change)
     }
 
     fn write_upkeep(&self, change: Change) -> RowsFuture<'_, bool> {

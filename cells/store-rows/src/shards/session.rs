@@ -113,6 +113,7 @@ impl Session {
         Ok(())
     }
 
+    #[cluster::boxed]
     async fn read_all(&self, ranges: &[Range], filter: Filter) -> Result<Vec<Vec<Entry>>, StoreError> {
         let began = self.host().monotonic();
         loop {
@@ -128,6 +129,7 @@ impl Session {
         }
     }
 
+    #[cluster::boxed]
     async fn write_change(&self, change: Arc<Change>) -> Result<bool, StoreError> {
         let began = self.host().monotonic();
         loop {
@@ -220,11 +222,11 @@ impl Rows for Session {
     }
 
     fn read<'a>(&'a self, ranges: &'a [Range], filter: Filter) -> RowsFuture<'a, Vec<Vec<Entry>>> {
-        Box::pin(self.read_all(ranges, filter))
+        self.read_all(ranges, filter)
     }
 
     fn write(&self, change: Change) -> RowsFuture<'_, bool> {
-        Box::pin(self.write_change(Arc::new(change)))
+        self.write_change(Arc::new(change))
     }
 
     fn write_upkeep(&self, change: Change) -> RowsFuture<'_, bool> {

@@ -84,6 +84,7 @@ impl TlsTransport {
     }
 
     /// Connects to a gateway of another storing region. The handshake fails unless it is ready for clients.
+    #[cluster::boxed]
     pub(crate) async fn connect_for_clients(&self, address: &str) -> Result<ClientStream, HandshakeError> {
         let mut config = rustls::ClientConfig::clone(self.sides().connector.config());
         config.alpn_protocols = vec![FORWARDING.to_vec()];

@@ -35,7 +35,7 @@ pub(super) async fn all(
 ) -> Result<(), Error> {
     let mut owners = people::owners(tenant.context, tenant.workspace).await?.len();
     let mut members = vec![BTreeSet::new(); snapshot.groups.len()];
-    Box::pin(watch_unlinked(tenant, &snapshot.unlinked, report)).await?;
+    watch_unlinked(tenant, &snapshot.unlinked, report).await?;
 
     for account in &snapshot.accounts {
         let name = &account.row.name;
@@ -56,18 +56,15 @@ pub(super) async fn all(
             }
         }
 
-        let changed = if report.dry_run {
-            Ok(())
-        } else {
-            Box::pin(change_account(tenant, settings, account, &plan)).await
-        };
+        let changed =
+            if report.dry_run { Ok(()) } else { change_account(tenant, settings, account, &plan).await };
         if skip_refusal(changed, name, report)?.is_some() {
             plan.actions.iter().for_each(|action| report.add(*action, name));
         } else if plan.actions.contains(&Action::Deactivate) {
             report.leavers_active += 1;
         }
         if !account.lost_addresses.is_empty() && !report.dry_run {
-            let redirected = Box::pin(redirect_mail(tenant, account)).await;
+            let redirected = redirect_mail(tenant, account).await;
             if skip_refusal(redirected, name, report)? == Some(true) {
                 report.warn(format!(
                     "email for {name} no longer goes to an address that another entry has now"
@@ -83,7 +80,7 @@ pub(super) async fn all(
         // Only leavers and guests are removed from a user group whose group is incomplete.
         let managed = if group.gap.is_some() { &absent } else { &all };
         let name = &group.name;
-        let work = Box::pin(change_group(tenant, name, members, managed, report.dry_run));
+        let work = change_group(tenant, name, members, managed, report.dry_run);
         let changed = if report.dry_run { work.await } else { groups::lock(tenant).hold(work).await? };
         if let Some(Some(action)) = skip_refusal(changed, name, report)? {
             report.add(action, name);
@@ -92,6 +89,7 @@ pub(super) async fn all(
     Ok(())
 }
 
+#[cluster::boxed]
 async fn watch_unlinked(tenant: Tenant<'_>, accounts: &[Unlinked], report: &mut Report) -> Result<(), Error> {
     for account in accounts {
         if let Some(warning) = account.leaver_warning() {
@@ -123,6 +121,7 @@ fn skip_refusal<T>(result: Result<T, Failure>, name: &str, report: &mut Report) 
     }
 }
 
+#[cluster::boxed]
 async fn change_account(
     tenant: Tenant<'_>,
     settings: &Settings,
@@ -154,11 +153,12 @@ async fn change_account(
 
     records.put(user.as_str(), &marked).await?;
     for action in &plan.actions {
-        Box::pin(act(tenant, settings, account, plan, *action)).await?;
+        act(tenant, settings, account, plan, *action).await?;
     }
     Ok(records.put(user.as_str(), &plan.synced).await?)
 }
 
+#[cluster::boxed]
 async fn act(
     tenant: Tenant<'_>,
     settings: &Settings,
@@ -173,14 +173,7 @@ async fn act(
     match (action, &account.person) {
         (Action::Link, Some(person)) => {
             let identity = person.identity(&settings.issuer);
-            Box::pin(identities::link_as(
-                context,
-                (workspace, user),
-                &identity,
-                AUDITED_AS,
-                "ldap.user.link",
-            ))
-            .await?;
+            identities::link_as(context, (workspace, user), &identity, AUDITED_AS, "ldap.user.link").await?;
         }
         (Action::Deactivate, _) => {
             audit(tenant, "ldap.user.deactivate", subject).await?;
@@ -192,7 +185,7 @@ async fn act(
         }
         (Action::Update, _) => {
             audit(tenant, "ldap.user.update", subject).await?;
-            Box::pin(update_profile(tenant, account, plan)).await?;
+            update_profile(tenant, account, plan).await?;
         }
         (Action::Promote | Action::Demote, _) => {
             let role = if action == Action::Promote { Role::Admin } else { Role::Member };
@@ -205,6 +198,7 @@ async fn act(
 }
 
 /// As with SCIM, a new address changes only the profile. Links go to the previous one until the person verifies it.
+#[cluster::boxed]
 async fn update_profile(tenant: Tenant<'_>, account: &Account, plan: &Plan) -> Result<(), Failure> {
     let context = tenant.context;
     let person = (tenant.workspace, &account.id);
@@ -222,6 +216,7 @@ async fn update_profile(tenant: Tenant<'_>, account: &Account, plan: &Plan) -> R
 }
 
 /// Keeps a person's links and messages from the new holder of their address. Returns whether their email went there.
+#[cluster::boxed]
 async fn redirect_mail(tenant: Tenant<'_>, account: &Account) -> Result<bool, Failure> {
     let context = tenant.context;
     let person = (tenant.workspace, &account.id);
@@ -237,6 +232,7 @@ async fn redirect_mail(tenant: Tenant<'_>, account: &Account) -> Result<bool, Fa
 }
 
 /// Gives the user group of this name exactly these of the `managed` accounts. Its other members stay.
+#[cluster::boxed]
 async fn change_group(
     tenant: Tenant<'_>,
     name: &str,

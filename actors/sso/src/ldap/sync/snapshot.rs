@@ -144,7 +144,7 @@ pub(super) async fn read(
     }
 
     for account in &mut accounts {
-        Box::pin(check_former_mark(&mut reader, account)).await.map_err(unreadable)?;
+        check_former_mark(&mut reader, account).await.map_err(unreadable)?;
     }
 
     // Protected accounts of Active Directory often stay hidden. That matters only if Waggle depends on them.
@@ -188,6 +188,7 @@ fn describe(
 }
 
 /// An entry that lacks the attribute which had disabled it is enabled only if the server confirms that it is absent.
+#[cluster::boxed]
 async fn check_former_mark(reader: &mut Reader<'_>, account: &mut Account) -> Result<(), String> {
     if !account.row.deactivated {
         return Ok(());

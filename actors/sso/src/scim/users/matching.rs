@@ -44,6 +44,7 @@ pub(crate) async fn find_for_identity(
 ///
 /// A deleted account has its owner's private conversations, and companies reuse addresses. An address is therefore not
 /// enough to restore one.
+#[cluster::boxed]
 pub(super) async fn find_for_creation(tenant: Tenant<'_>, wanted: &Value) -> Result<Option<User>, Failure> {
     let external_id = &wanted[EXTERNAL_ID];
     if let Some(id) = Box::pin(aliases::user(tenant, text(external_id))).await?
@@ -59,10 +60,11 @@ pub(super) async fn find_for_creation(tenant: Tenant<'_>, wanted: &Value) -> Res
     {
         return Ok(Some(previous));
     }
-    Box::pin(unmanaged_by_address(tenant, wanted)).await
+    unmanaged_by_address(tenant, wanted).await
 }
 
 /// Finds an active account that the directory has never written to, and that its search by user name does not find.
+#[cluster::boxed]
 async fn unmanaged_by_address(tenant: Tenant<'_>, wanted: &Value) -> Result<Option<User>, Failure> {
     let Tenant { context, workspace } = tenant;
     let address = email(wanted);

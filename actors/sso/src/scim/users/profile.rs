@@ -35,6 +35,7 @@ fn changed_fields(before: &Value, wanted: &Value) -> Vec<(String, String)> {
 }
 
 /// Once an account has been used, a new address changes only its profile. Links still go to the previous address.
+#[cluster::boxed]
 pub(super) async fn copy(
     tenant: Tenant<'_>,
     user: &User,
@@ -62,6 +63,7 @@ pub(super) async fn copy(
 
 /// Takes the address from a deleted user, so that another one can have it. If the account is ever reactivated, its
 /// sign-in links must not go to that other person.
+#[cluster::boxed]
 pub(super) async fn release_address(tenant: Tenant<'_>, user: &User) -> Result<(), Error> {
     let context = tenant.context;
     let person = (tenant.workspace, &user.id);

@@ -32,14 +32,14 @@ pub(super) async fn restore(
         let network = config.network.load().map_err(anyhow::Error::msg)?;
         let bucket = S3Blobs::with_network(host.clone(), &config.files, &network)?;
         bucket.check().await?;
-        return Box::pin(fill(host, backup, (&bucket, config.files.store.clone()), progress)).await;
+        return fill(host, backup, (&bucket, config.files.store.clone()), progress).await;
     }
 
     let configured = if backup.is_rehearsal { None } else { config.files_folder(data) };
     let folder = configured.unwrap_or_else(|| data.join("files"));
     let unusable = || format!("cannot use the folder {}", folder.display());
     let blobs = FolderBlobs::open(host.clone(), &folder).with_context(unusable)?;
-    let claim = Box::pin(fill(host, backup, (&blobs, blobs.location()), progress)).await?;
+    let claim = fill(host, backup, (&blobs, blobs.location()), progress).await?;
 
     let is_root = Path::new("/proc/self").metadata().is_ok_and(|process| process.uid() == 0);
     if is_root {
@@ -48,6 +48,7 @@ pub(super) async fn restore(
     Ok(claim)
 }
 
+#[cluster::boxed]
 async fn fill(
     host: &Host,
     backup: &mut Verified,

@@ -19,8 +19,8 @@ struct Export {
 pub(super) async fn export(store: CassandraStore, part: Part, to: ChunkSender) -> Result<()> {
     let mut export = Export { store, chunker: Chunker::default(), to };
     match &part {
-        Part::Log(log) => Box::pin(export.log(log)).await?,
-        Part::Shared => Box::pin(export.shared()).await?,
+        Part::Log(log) => export.log(log).await?,
+        Part::Shared => export.shared().await?,
     }
     export.to.send(export.chunker.take()).await.map_err(receiver_gone)
 }
@@ -31,6 +31,7 @@ impl Export {
         self.to.send(chunk).await.map_err(receiver_gone)
     }
 
+    #[cluster::boxed]
     async fn log(&mut self, log: &LogId) -> Result<()> {
         let mut cursor = None;
         loop {
@@ -45,6 +46,7 @@ impl Export {
         }
     }
 
+    #[cluster::boxed]
     async fn shared(&mut self) -> Result<()> {
         let mut after = None;
         let mut more = true;

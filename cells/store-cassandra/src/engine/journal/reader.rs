@@ -92,6 +92,7 @@ impl CassandraStore {
     }
 
     /// Returns a log's settled head without reading its register, if the cached head's journal is still open.
+    #[cluster::boxed]
     pub(in super::super) async fn follow_cached(&self, log: &LogId) -> Result<Option<LogHead>, StoreError> {
         let cached = self.0.heads.lock().get(log).filter(|head| head.is_attached()).cloned();
         let Some(cached) = cached else { return Ok(None) };
@@ -104,6 +105,7 @@ impl CassandraStore {
     }
 
     /// Returns the settled head of a log whose register holds this attached head.
+    #[cluster::boxed]
     pub(in super::super) async fn follow(
         &self,
         log: &LogId,
