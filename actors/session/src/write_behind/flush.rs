@@ -19,7 +19,6 @@ use tokio::sync::oneshot;
 const WINDOW: usize = 32;
 /// Maximum delay between attempts.
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
-const NO_WORKSPACE: &str = "the store does not have the workspace";
 
 /// The result of sending the first posts of a queue.
 enum Round {
@@ -75,12 +74,13 @@ async fn send_window(queues: &WriteBehind, queue: &QueueId, window: usize) -> Ro
     for (command, result) in sent {
         let Some(result) = result.await.ok().filter(is_final) else { break };
         if let Err(refusal) = &result {
-            let told = tell_sender(context, queue, &command, refusal).await;
-            if matches!(&told, Err(Refusal::Unavailable(why)) if why == NO_WORKSPACE) {
-                queues.lock().without_workspace.insert(queue.clone());
-            }
-            if !is_final(&told) {
-                break;
+            match tell_sender(context, queue, &command, refusal).await {
+                Notice::Settled => {}
+                Notice::Failed => break,
+                Notice::NoWorkspace => {
+                    queues.lock().without_workspace.insert(queue.clone());
+                    break;
+                }
             }
         }
         if !queues.finish(queue, result) {
@@ -95,19 +95,40 @@ pub(super) fn is_final(result: &Result<CommandResult, Refusal>) -> bool {
     !Command::is_out_of_order(result) && !result.as_ref().is_err_and(|refusal| refusal.retry_after_ms() > 0)
 }
 
+/// What has become of the notice about a refused post.
+#[derive(PartialEq, Eq)]
+pub(super) enum Notice {
+    /// It is posted, or never can be.
+    Settled,
+    /// A later attempt may post it.
+    Failed,
+    /// The store is empty or older than the workspace, so the journal has the post's only copy.
+    NoWorkspace,
+}
+
 /// Returns a refused post's text to its sender, in their conversation with themselves. They may have disconnected since
 /// the post was accepted.
 pub(super) async fn tell_sender(
+    context: &Context,
+    queue: &QueueId,
+    command: &Command,
+    refusal: &Refusal,
+) -> Notice {
+    // A deleted workspace keeps its row.
+    let result = match with_deleted(&*context.store).workspace(&queue.0.workspace).await {
+        Ok(None) => return Notice::NoWorkspace,
+        Ok(Some(_)) => post_notice(context, queue, command, refusal).await,
+        Err(error) => Err(error.into()),
+    };
+    if is_final(&result) { Notice::Settled } else { Notice::Failed }
+}
+
+async fn post_notice(
     context: &Context,
     (log, sender): &QueueId,
     command: &Command,
     refusal: &Refusal,
 ) -> Result<CommandResult, Refusal> {
-    // A deleted workspace keeps its row. Without one, the store is empty or older, and the journal has the only copy.
-    if with_deleted(&*context.store).workspace(&log.workspace).await?.is_none() {
-        return Err(Refusal::Unavailable(NO_WORKSPACE.to_owned()));
-    }
-
     let channel = &log.channel;
     tracing::warn!(%channel, %sender, %refusal, "an accepted post was refused; notifying its sender");
     let mut text = match refusal {

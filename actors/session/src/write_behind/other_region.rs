@@ -1,6 +1,6 @@
 //! Takes journaled posts to the region that has become their workspace's home. Their keys prevent repeats.
 
-use super::flush::{is_final, tell_sender};
+use super::flush::{Notice, is_final, tell_sender};
 use super::{command_of, queue_of, row_of};
 use actors_channel::peer_protocol::PeerAnswer;
 use actors_context::Context;
@@ -47,7 +47,7 @@ async fn post(context: Context, request: Bytes) -> Result<CommandResult, Refusal
     let result = Box::pin(context.router.execute(queue.0.clone(), command.clone())).await;
     if let Err(refusal) = &result
         && is_final(&result)
-        && !is_final(&Box::pin(tell_sender(&context, &queue, &command, refusal)).await)
+        && Box::pin(tell_sender(&context, &queue, &command, refusal)).await != Notice::Settled
     {
         return Err(Refusal::Unknown);
     }
