@@ -45,7 +45,7 @@ pub(super) async fn start(
         extensions.register(Service::StoreIdentity, facts.identity);
         facts.rollback.into_iter().for_each(|rollback| node.set_rollback(rollback));
     }
-    if let Some(at_s) = parts.database.and_then(OpenDatabase::went_back_at) {
+    if let Some(at_s) = unrecorded_loss(&parts) {
         extensions.register(Service::WentBack, WentBack::at_second(at_s));
     }
     extensions.register(Service::RegionSettings, config.regions().map_err(JoinError::Region)?);
@@ -103,6 +103,14 @@ pub(super) async fn start(
     Ok(seeded)
 }
 
+/// Returns the time of a database's last loss if the store has no record of a rollback, which 0.3.0 did not write.
+fn unrecorded_loss(parts: &Parts<'_>) -> Option<u64> {
+    if parts.facts.is_some_and(|facts| facts.rollback.is_some()) {
+        return None;
+    }
+    parts.database?.went_back_at()
+}
+
 /// A standalone node on the embedded store is ready whenever it runs, unless it has peer regions.
 fn needs_readiness_checks(node: &Node, config: &Settings) -> bool {
     node.cell_view().is_some() || config.database().is_some() || node.context.router.has_homes()
@@ -133,7 +141,7 @@ fn is_required(service: Service, node: &Node, config: &Settings, parts: &Parts<'
         Service::ImageConverter | Service::ArchiveRunner => is_gateway && parts.storage.is_some(),
         Service::StoreIdentity => parts.facts.is_some(),
         Service::Rollback => parts.facts.is_some_and(|facts| facts.rollback.is_some()),
-        Service::WentBack => parts.database.and_then(OpenDatabase::went_back_at).is_some(),
+        Service::WentBack => unrecorded_loss(parts).is_some(),
         Service::Readiness => needs_readiness_checks(node, config),
         Service::Bus => config.bus.is_enabled() && node.cell_view().is_some(),
         Service::EventPublisher => !config.events.kafka.is_empty(),

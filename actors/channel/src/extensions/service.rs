@@ -28,7 +28,7 @@ pub enum Service {
     StoreIdentity,
     /// The store's last rollback.
     Rollback,
-    /// The time at which the database last went back.
+    /// The time at which the database last went back, only on a store without [`Self::Rollback`].
     WentBack,
     /// The node's region, and the regions of its peers.
     RegionSettings,
