@@ -154,53 +154,63 @@ impl<'a> Reads<'a> {
             )
         };
 
-        let mut parts = Vec::new();
+        let mut wide = Vec::new();
         let mut singles = BTreeMap::<&[u8], Vec<usize>>::new();
         for (at, range) in ranges.iter().enumerate() {
             if range.is_single() && self.filter.value_max.is_none() {
                 singles.entry(&range.low).or_default().push(at);
             } else {
-                parts.push(format!("({} AND {})", select(at + 1), self.condition(range, rows_max)));
+                wide.push((at, *range));
             }
         }
-        if !singles.is_empty() {
-            parts.insert(0, format!("{} AND k IN ({})", select(0), key_list(singles.keys().copied())));
+
+        // A union nearly doubles the server's work, so the single keys join a range that they all precede.
+        let follows = |range: &Range| !range.is_reversed && singles.keys().all(|key| **key < *range.low);
+        let joined = wide.iter().find(|(_, range)| !singles.is_empty() && follows(range)).map(|(at, _)| *at);
+        let keys = format!("k IN ({})", key_list(singles.keys().copied()));
+        let mut parts = Vec::new();
+        if joined.is_none() && !singles.is_empty() {
+            parts.push(format!("{} AND {keys}", select(0)));
+        }
+        for (at, range) in wide {
+            let mut condition = self.condition(range);
+            let mut limit = range.limit.min(rows_max);
+            if joined == Some(at) {
+                condition = format!("({keys} OR {condition})");
+                limit += singles.len();
+            }
+            let order = if range.is_reversed { "DESC" } else { "ASC" };
+            parts.push(format!("({} AND {condition} ORDER BY k {order} LIMIT {limit})", select(at + 1)));
         }
 
         let rows: Vec<Selected> = self.connection.query(parts.join(" UNION ALL ")).await?;
         let mut pages = vec![Vec::new(); ranges.len()];
         for (number, key, bytes, value) in rows {
             let row = Listed { key, bytes, value };
-            if number > 0 {
+            if number > 0 && row.key >= ranges[number - 1].low {
                 pages[number - 1].push(row);
             } else if bytes > 0 || Table::of(&row.key) != Table::Head {
                 singles[&*row.key].iter().for_each(|at| pages[*at].push(row.clone()));
             }
         }
 
-        // A union promises no order.
+        // A union promises no order, and a range has further rows in place of the single keys that are missing.
         for (page, range) in pages.iter_mut().zip(ranges) {
-            page.sort_by(
-                |one, other| {
-                    if range.is_reversed { other.key.cmp(&one.key) } else { one.key.cmp(&other.key) }
-                },
-            );
+            page.sort_by(|one, other| one.key.cmp(&other.key));
+            if range.is_reversed {
+                page.reverse();
+            }
+            page.truncate(range.limit.min(rows_max));
         }
         Ok(pages)
     }
 
-    fn condition(&self, range: &Range, rows_max: usize) -> String {
+    fn condition(&self, range: &Range) -> String {
         let values = match (Table::of(&range.low), self.filter.value_max) {
             (Table::Head, _) => " AND LENGTH(v) > 0".to_owned(),
             (Table::State, Some(value_max)) => format!(" AND v <= {}", Hex(&value_max.to_be_bytes())),
             _ => String::new(),
         };
-        let order = if range.is_reversed { "DESC" } else { "ASC" };
-        let limit = range.limit.min(rows_max);
-        format!(
-            "k >= {} AND k < {}{values} ORDER BY k {order} LIMIT {limit}",
-            Hex(&range.low),
-            Hex(&range.high)
-        )
+        format!("k >= {} AND k < {}{values}", Hex(&range.low), Hex(&range.high))
     }
 }
