@@ -128,8 +128,13 @@ impl Doctor {
         let store = check_store(node);
         let files = check_files(node);
         let pipeline = check_pipeline(node);
-        let (examined, store, files, pipeline, health) =
+        let (examined, store, mut files, pipeline, health) =
             join5(examined, store, files, pipeline, check_health(node)).await;
+
+        // The check of the files reads the store too, and would blame their storage for its failure.
+        if store.status == Status::Problem && files.status != Status::Ok {
+            files = Finding::skipped("files", "the store does not respond");
+        }
 
         let mut findings = examined.unwrap_or_default();
         findings.extend([
