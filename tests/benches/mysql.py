@@ -27,7 +27,8 @@ class MySql:
         self.script = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.port, folder = self.script.stdout.readline().split()
         self.pids = [int(file.read_text()) for file in Path(folder).glob("*.pid") if not file.stem.isdigit()]
-        self.url = f"mysql://{self.login}@127.0.0.1:{self.port}/waggle"
+        # PostgreSQL is measured without TLS too.
+        self.url = f"mysql://{self.login}@127.0.0.1:{self.port}/waggle?ssl-mode=DISABLED"
         return self
 
     def __exit__(self, *_: object) -> None:
