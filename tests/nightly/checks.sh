@@ -151,7 +151,9 @@ nightly_check_mariadb() {
     skip mariadb 'needs MariaDB (Debian: mariadb-server-core mariadb-client-core)'
     return 0
   fi
-  MYSQL_FLAVOR=mariadb counted rust-mariadb nextest_counts "$mysql" run "${nextest[@]}" --filterset "$MYSQL_CONTRACT"
+  # These modes would change what the statements mean.
+  local -x MYSQL_FLAVOR=mariadb MYSQL_SETTINGS="sql_mode = ORACLE,EMPTY_STRING_IS_NULL"
+  counted rust-mariadb nextest_counts "$mysql" run "${nextest[@]}" --filterset "$MYSQL_CONTRACT"
 }
 
 nightly_check_vitess() {

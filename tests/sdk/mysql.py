@@ -49,3 +49,7 @@ class Server(Database):
         port, folder = first_line(process, "MySQL starting").decode().split()
         super().__init__(int(port))
         self.folder = pathlib.Path(folder)
+
+    def restart(self) -> None:
+        run(SCRIPTS / "mysql.sh", "kill", self.folder)
+        run(SCRIPTS / "mysql.sh", "start", self.folder, str(self.port))

@@ -22,6 +22,7 @@ class Connections(PostgresTest):
         self.assert_refused(database.url.replace(database.name, "other"), "Run GRANT")
         self.assert_refused(f"{database.url}?useSSL=true", "its only parameters are")
         self.assert_refused(f"jdbc:{database.url}", "write it as mysql://")
+        self.assert_refused(f"{database.url}?ssl-ca={__file__}", "is not a PEM file")
         database.sql("CREATE TABLE waggle_rows (id INT)")
         self.assert_refused(database.url, "another program's")
 
@@ -58,6 +59,13 @@ class Connections(PostgresTest):
         health = "cluster", "health", "--node", str(node.root / "data")
         wait_for(lambda: "sync_binlog" in self.waggle(*health, fails=None), "the health check")
         self.waggle(*health, fails=True)
+
+    def test_the_log_names_a_password_that_no_longer_works(self) -> None:
+        server = Server(self)
+        node = self.chat("--store", server.url)
+        server.sql("ALTER USER waggle IDENTIFIED BY 'other'")
+        server.restart()
+        wait_for(lambda: "Access denied" in node.log(), "the cause in the log")
 
     def test_an_administrator_can_create_the_table_for_a_user_who_may_not(self) -> None:
         database = new_database()

@@ -23,10 +23,10 @@ const SYNTAX_ERROR: u16 = 1064;
 /// route by it.
 const ANY_HOST: &str = "NotValidForName";
 
-/// The server's defaults could hide rows, or keep a transaction open. A statement whose client has given up waits for
-/// its lock until the limit.
-const FOR_MYSQL: &str =
-    "SET autocommit = 1, sql_select_limit = 18446744073709551615, innodb_lock_wait_timeout = 5";
+/// The server's defaults could hide rows, keep a transaction open, or change what a statement means. A statement whose
+/// client has given up waits for its lock until the limit.
+const FOR_MYSQL: &str = "SET autocommit = 1, sql_select_limit = 18446744073709551615, innodb_lock_wait_timeout = 5, \
+                         sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION'";
 /// Vitess would commit a transaction across shards one shard after another.
 const FOR_VITESS: &str = "SET autocommit = 1, transaction_mode = 'single', workload = 'oltp'";
 
@@ -36,7 +36,7 @@ pub(crate) enum Purpose<'a> {
     /// Vitess passes its statements to this shard unchanged, so each is one call and one snapshot.
     Reads(&'a Shard),
     /// Vitess routes its statements by the place of their rows, so no row reaches a wrong shard.
-    Writes,
+    Writes(&'a Shard),
 }
 
 pub(crate) struct Client {
@@ -56,7 +56,10 @@ fn read_file(setting: &'static str, file: &Path) -> Result<String, OpenError> {
 }
 
 fn tls_options(address: &Address) -> Result<Option<SslOpts>, OpenError> {
-    let read = |file: &Path| read_file("url", file).map(|text| text.into_bytes().into());
+    let read = |file: &Path| match read_file("url", file)? {
+        text if text.contains("-----BEGIN ") => Ok(text.into_bytes().into()),
+        _ => Err(OpenError::Setting("url", format!("{} is not a PEM file", file.display()))),
+    };
     let trusted = match (address.ssl_mode, &address.authorities) {
         (SslMode::Disabled, _) => return Ok(None),
         (SslMode::Preferred | SslMode::Required, _) => None,
@@ -177,17 +180,22 @@ impl Client {
 
     #[cluster::boxed]
     pub async fn open<'a>(&'a self, purpose: Purpose<'a>) -> Result<Conn, Failure> {
-        let mut statements = vec![if self.is_vitess { FOR_VITESS } else { FOR_MYSQL }.to_owned()];
-        let isolation = match purpose {
-            Purpose::Reads(_) => "REPEATABLE READ",
+        let (shard, isolation) = match purpose {
+            Purpose::Reads(shard) => (shard, "REPEATABLE READ"),
             // A higher level would also lock the gaps between the rows of different logs.
-            Purpose::Writes => "READ COMMITTED",
+            Purpose::Writes(shard) => (shard, "READ COMMITTED"),
         };
-        statements.push(format!("SET SESSION TRANSACTION ISOLATION LEVEL {isolation}"));
-        if let Purpose::Reads(shard) = purpose
-            && self.is_vitess
-        {
-            statements.push(format!("USE `{}:{}@primary`", self.address.database, shard.name));
+        let isolation = format!("SET SESSION TRANSACTION ISOLATION LEVEL {isolation}");
+
+        let keyspace = &self.address.database;
+        let mut statements = vec![FOR_MYSQL.to_owned(), isolation.clone()];
+        if self.is_vitess {
+            // The shard is named first, because Vitess would otherwise check the settings on any, which may be down.
+            statements =
+                vec![format!("USE `{keyspace}:{}@primary`", shard.name), FOR_VITESS.to_owned(), isolation];
+            if matches!(purpose, Purpose::Writes(_)) {
+                statements.push(format!("USE `{keyspace}@primary`"));
+            }
         }
 
         let mut connection = self.log_in().await?;

@@ -131,8 +131,10 @@ impl Database {
             let pending = self.pending_statements().await?;
             let Some(statement) = pending.first() else { return Ok(()) };
 
-            let run =
-                async { self.0.open(Purpose::Writes).await?.query_drop(statement).await.map_err(not_sent) };
+            let run = async {
+                let mut connection = self.0.open(Purpose::Writes(&self.0.shards().await?[0])).await?;
+                connection.query_drop(statement).await.map_err(not_sent)
+            };
             match self.0.in_time(run).await {
                 Ok(()) if has_run.replace(statement.clone()).as_ref() != Some(statement) => continue,
                 Ok(()) => {}

@@ -9,6 +9,8 @@ const MESSAGE_CHARS_MAX: usize = 300;
 /// Servers quote the statement or a row after these words.
 const QUOTE_STARTS: [&str; 5] = [" (errno ", " (CallerID", ": Sql: ", " during query", " near '"];
 
+pub(crate) const RAISE_PACKET_LIMIT: &str = "Raise the server's max_allowed_packet to 16M or more";
+
 /// The reason why the database cannot be used. No stored data was changed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -60,13 +62,15 @@ pub(crate) fn not_sent(error: Error) -> Failure {
     Failure::new(Cause::NotSent, describe(&error))
 }
 
-/// Describes the error of a transaction. Only a fault of its own rows, before its commit, proves that it has failed.
+/// Describes the error of a transaction. Only the server's own refusal, before the commit, proves a failure.
 pub(crate) fn of_write(error: &Error, is_before_commit: bool) -> Failure {
     let cause = match code(error) {
         _ if !is_before_commit => Cause::Unknown,
         // A failed check in MySQL and in MariaDB, a deadlock, and the end of a wait for a lock.
         3819 | 4025 | 1213 | 1205 => Cause::Conflict,
         1021 | 1114 => Cause::DiskFull,
+        // A server that is read-only, as a primary is while it is being replaced.
+        1290 | 1792 | 1836 => Cause::NotSent,
         // A value or a packet that is too large.
         1153 | 1301 | 1406 => Cause::Rejected,
         _ => Cause::Unknown,
@@ -79,6 +83,9 @@ fn describe(error: &Error) -> String {
         Error::Server(error) => {
             let end = QUOTE_STARTS.iter().filter_map(|start| error.message.find(start)).min();
             error.message[..end.unwrap_or(error.message.len())].chars().take(MESSAGE_CHARS_MAX).collect()
+        }
+        error if error.to_string().contains("close_notify") => {
+            "the server has closed the connection".to_owned()
         }
         error => innermost(error),
     };
@@ -96,12 +103,14 @@ fn remedy(code: u16, text: &str) -> Option<&'static str> {
             "Check the user in mysql.url, its host, and the password there or in mysql.password_file"
         }
         1049 => "Create the database",
-        1044 | 1142 => "Run GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON database.* TO user",
+        1044 | 1142 => {
+            "Check the database's name. Run GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON database.* TO user"
+        }
         1054 => "The table is another program's; add ?table=NAME to mysql.url",
         1290 | 1792 | 1836 => "The server is read-only. Name the primary in mysql.url",
         1021 | 1114 => "Enlarge the database's disk; writes then resume by themselves",
         1040 | 1203 | 1226 => "Raise the server's connection limit, or lower mysql.connections_max",
-        1153 | 1301 => "Raise the server's max_allowed_packet to 16M or more",
+        1153 | 1301 => RAISE_PACKET_LIMIT,
         1665 => "Set the server's binlog_format to ROW",
         3159 => "Remove ssl-mode=DISABLED from mysql.url",
         0 if text.contains("certificate") => {

@@ -1,7 +1,7 @@
 //! The connections to one shard. A connection is used again only after a call that has left it in a known state.
 
 use crate::client::{Client, Purpose, query};
-use crate::error::{is_too_large, not_sent, of_write};
+use crate::error::{RAISE_PACKET_LIMIT, is_too_large, not_sent, of_write};
 use crate::reads::Reads;
 use crate::report::Variables;
 use crate::writes::{self, Statement};
@@ -14,14 +14,22 @@ use std::sync::Arc;
 
 /// A larger transaction is sent one statement at a time, because servers limit the size of a packet.
 const PACKET_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// It then removes rows in steps of this many. Vitess refuses a statement that changes more than 10,000.
+/// An allowance for what is sent with a statement.
+const FRAME_BYTES: usize = 32;
+/// A transaction in steps removes rows in steps of this many. Vitess refuses a statement that changes more than 10,000.
 const DELETED_ROWS_MAX: u64 = 5000;
 
 pub(crate) struct ShardLink {
     client: Arc<Client>,
     shard: Shard,
     idle_readers: Mutex<Vec<Conn>>,
-    idle_writer: Mutex<Option<Conn>>,
+    idle_writer: Mutex<Option<WriteConnection>>,
+}
+
+struct WriteConnection {
+    connection: Conn,
+    /// The server closes the connection when it gets a larger packet, which would leave the outcome unknown.
+    packet_bytes_max: usize,
 }
 
 /// The error of a transaction, and whether it came before its `COMMIT`.
@@ -90,12 +98,19 @@ impl ShardLink {
         result
     }
 
-    async fn take_writer(&self) -> Result<Conn, Failure> {
-        let idle = self.idle_writer.lock().take();
-        match idle {
-            Some(connection) => Ok(connection),
-            None => self.client.open(Purpose::Writes).await,
+    async fn take_writer(&self) -> Result<WriteConnection, Failure> {
+        if let Some(idle) = self.idle_writer.lock().take() {
+            return Ok(idle);
         }
+
+        let mut connection = self.client.open(Purpose::Writes(&self.shard)).await?;
+        // Vitess would ask any shard, and reports its own limit with an error.
+        let mut packet_bytes_max = usize::MAX;
+        if !self.client.is_vitess {
+            packet_bytes_max =
+                query::<usize>(&mut connection, "SELECT @@max_allowed_packet").await?.into_iter().sum();
+        }
+        Ok(WriteConnection { connection, packet_bytes_max })
     }
 
     async fn describe(&self, connection: &mut Conn) -> Result<Server, Failure> {
@@ -125,10 +140,15 @@ impl ShardLink {
     #[cluster::boxed]
     async fn write(&self, server: u64, operations: &[Operation<'_>]) -> Result<(), Failure> {
         let statements = writes::statements(&self.client.table(), server, operations)?;
-        let mut connection = self.take_writer().await?;
+        let WriteConnection { mut connection, packet_bytes_max } = self.take_writer().await?;
 
-        let bytes: usize = statements.iter().map(|statement| statement.sql.len()).sum();
-        let mut result = if bytes <= PACKET_BYTES_MAX {
+        let sizes = statements.iter().map(|statement| statement.sql.len() + FRAME_BYTES);
+        if sizes.clone().any(|bytes| bytes > packet_bytes_max) {
+            *self.idle_writer.lock() = Some(WriteConnection { connection, packet_bytes_max });
+            return Err(Failure::new(Cause::Rejected, format!("a write is too large. {RAISE_PACKET_LIMIT}")));
+        }
+
+        let mut result = if sizes.sum::<usize>() <= PACKET_BYTES_MAX.min(packet_bytes_max) {
             commit_at_once(&mut connection, &statements).await
         } else {
             commit_in_steps(&mut connection, &statements).await
@@ -147,7 +167,7 @@ impl ShardLink {
             }
         };
         if is_reusable {
-            *self.idle_writer.lock() = Some(connection);
+            *self.idle_writer.lock() = Some(WriteConnection { connection, packet_bytes_max });
         }
         result
     }

@@ -119,6 +119,8 @@ pub struct Report {
     pub is_vitess: bool,
     /// The shards that have responded.
     pub shards: Vec<ShardReport>,
+    /// The names of the others.
+    pub silent_shards: Vec<String>,
     /// The settings that can lose acknowledged writes, each with its remedy, whether they are accepted or not.
     pub unsafe_settings: Vec<String>,
     /// What makes the check and the cluster's health fail: silent shards, and unsafe settings that are not accepted.
@@ -172,7 +174,8 @@ impl Report {
                 Ok((variables, replicas)) => report.add_shard(client, shard, &variables, replicas),
                 Err(failure) if !client.is_vitess => return Err(failure),
                 Err(failure) => {
-                    report.issues.push(format!("shard {} cannot be used: {}", shard.name, failure.text))
+                    report.issues.push(format!("shard {} cannot be used: {}", shard.name, failure.text));
+                    report.silent_shards.push(shard.name.clone());
                 }
             }
         }

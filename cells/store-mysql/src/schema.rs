@@ -54,7 +54,7 @@ impl Schema {
         }
 
         let has_vindex =
-            !client.is_vitess || has_vindex(client, &mut client.open(Purpose::Writes).await?).await?;
+            !client.is_vitess || has_vindex(client, &mut client.open(Purpose::Writes(first)).await?).await?;
         Ok(Self { has_table, has_vindex, version })
     }
 

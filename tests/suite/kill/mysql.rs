@@ -70,6 +70,14 @@ async fn a_reparent_and_a_killed_primary_lose_nothing() -> Result<()> {
     }
     println!("the other shard: the longest wait was {:.3} s", longest.as_secs_f64());
 
+    // A new connection to the first shard needs no other.
+    let check = run_waggle(&format!("admin store check --store {}", vitess.url())).await?;
+    assert!(
+        check.stderr.contains("shard 80- cannot") && !check.stderr.contains("shard -80"),
+        "{}",
+        check.stderr
+    );
+
     vitess.control("EmergencyReparentShard waggle/80- --wait-replicas-timeout 5s").await?;
     loaded.served("the failover").await?;
     Box::pin(loaded.verify()).await

@@ -52,6 +52,32 @@ async fn logs_share_transactions_and_a_rejected_append_fails_alone() -> Result<(
 }
 
 #[tokio::test]
+async fn a_write_that_the_server_cannot_take_is_refused_and_never_unknown() -> Result<()> {
+    let server = MySql::start()?;
+    server
+        .sql("SET GLOBAL max_allowed_packet = 65536, GLOBAL sql_mode = 'ANSI,NO_BACKSLASH_ESCAPES'")
+        .await?;
+    let store = open(&server.url()).await.rows().clone();
+    let mut log = LogBuilder::new("C1");
+
+    let large = store.append(log.posts_with_rows(&[&"x".repeat(40_000)])).await;
+    assert!(
+        matches!(&large, Err(StoreError::Unavailable(why)) if why.contains("max_allowed_packet")),
+        "{large:?}"
+    );
+    log.post(&store, &["small"]).await;
+
+    server.sql("SET GLOBAL super_read_only = 1").await?;
+    let refused = store.append(log.posts_with_rows(&["refused"])).await;
+    assert!(
+        matches!(&refused, Err(StoreError::Unavailable(why)) if why.contains("read-only")),
+        "{refused:?}"
+    );
+    assert_eq!(log.logged(&store, 9).await, ["small"]);
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_commit_that_is_visible_without_the_replica_is_never_reported_as_durable() -> Result<()> {
     let primary = MySql::start()?;
     let replica = primary.replica(true).await?;

@@ -59,9 +59,10 @@ pub(super) async fn migrate(host: &Host, config: &Config, dry_run: bool, json: b
 
 pub(super) async fn check(host: &Host, config: &Config, all_rows: bool, json: bool) -> Result<()> {
     let database = Database::connect(host, config).await?;
+    let report = database.report().await?;
+    ensure!(report.silent_shards.is_empty(), "{}", report.issues.join("; "));
     database.check_writable().await?;
     database.check_complete(all_rows).await?;
-    let report = database.report().await?;
     let schema_version = database.schema_version().await?;
 
     let mut warnings = [report.issues.clone(), report.warnings()].concat();

@@ -20,7 +20,7 @@ use tokio::sync::mpsc;
 const SEARCH_INTERVAL: Duration = Duration::from_millis(250);
 /// The server's settings are read again after this time, because replication can become synchronous at any moment.
 const SETTINGS_INTERVAL: Duration = Duration::from_secs(5);
-/// Minimum interval between two warnings about failed writes.
+/// Minimum interval between two warnings about failures.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum number of transactions for the same changes, each of which a condition or a lock has rolled back.
 const ATTEMPTS_MAX: usize = 4;
@@ -84,6 +84,8 @@ impl Writer {
             } else if !is_retired {
                 let Err(next) = self.attach().await else { return };
                 failure = next;
+                // The first failure is often only a closed connection, and this one names the cause.
+                self.warn("a primary of the database cannot be used", &failure);
             }
 
             self.shared.status.lock().server = Err(failure.text.clone());
@@ -94,6 +96,14 @@ impl Writer {
                 return;
             }
             process.host.sleep(SEARCH_INTERVAL).await;
+        }
+    }
+
+    fn warn(&mut self, message: &str, failure: &Failure) {
+        let now = self.shared.process.host.monotonic();
+        if now >= self.next_warning_at {
+            tracing::warn!(shard = self.shared.label, cause = failure.text, "{message}");
+            self.next_warning_at = now + WARNING_INTERVAL;
         }
     }
 
@@ -215,10 +225,6 @@ impl Transactions for Writer {
     }
 
     fn report(&mut self, failure: &Failure) {
-        let now = self.shared.process.host.monotonic();
-        if now >= self.next_warning_at {
-            tracing::warn!(shard = self.shared.label, cause = failure.text, "a write to the database failed");
-            self.next_warning_at = now + WARNING_INTERVAL;
-        }
+        self.warn("a write to the database failed", failure);
     }
 }
