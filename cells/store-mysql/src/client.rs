@@ -15,7 +15,7 @@ use std::time::Duration;
 
 /// Firewalls forget connections that are silent for some minutes.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(30);
-/// The driver's limit on a packet. With it, the driver does not ask each server for its own.
+/// The driver's limit on a packet.
 const PACKET_BYTES_MAX: usize = 64 * 1024 * 1024;
 const SYNTAX_ERROR: u16 = 1064;
 /// The driver skips the check of the host only if the error of rustls contains this word. That error now quotes the
@@ -152,6 +152,8 @@ impl Client {
             text.trim_end_matches(['\r', '\n']).clone_into(&mut password);
         }
 
+        // The driver asks the server for each limit that it is not given, and Vitess would ask any shard, which may be
+        // down. Only the driver's pool uses `wait_timeout`.
         let options = OptsBuilder::default()
             .ip_or_hostname(host)
             .tcp_port(*port)
@@ -160,7 +162,8 @@ impl Client {
             .db_name(Some(database))
             .prefer_socket(false)
             .tcp_keepalive(Some(KEEPALIVE_IDLE))
-            .max_allowed_packet(Some(PACKET_BYTES_MAX));
+            .max_allowed_packet(Some(PACKET_BYTES_MAX))
+            .wait_timeout(Some(0));
         let connected = match Conn::new(options.clone().ssl_opts(self.tls.clone())).await {
             Err(Error::Driver(DriverError::NoClientSslFlagFromServer)) if *ssl_mode == SslMode::Preferred => {
                 Conn::new(options).await
