@@ -35,6 +35,7 @@ async fn plans_and_refusals_match_the_golden_file() -> Result<()> {
         "--connections 20000000 --messages-per-second 2000 --members 1 --store embedded --history-years 9 --no-tls \
          --readers 0 --reply-percent 0 --mention-percent 0 --reaction-percent 0",
         "--connections 5000 --messages-per-second 75 --members 20 --store postgres",
+        "--connections 5000 --messages-per-second 75 --members 20 --store mysql",
         "--people 1",
         "--people 5000 --json",
         "--people 200000 --day busy --store cassandra",
@@ -170,6 +171,7 @@ async fn people_get_one_node_or_three_identical_ones() -> Result<()> {
         ("--people 1000", "embedded", 1, 3),
         ("--people 1001", "postgres", 3, 3),
         ("--people 500 --store postgres", "postgres", 3, 2),
+        ("--people 500 --store mysql", "mysql", 3, 2),
         ("--people 5000 --store embedded --members 50", "embedded", 1, 12),
         ("--people 5000 --day busy", "postgres", 3, 75),
         ("--people 50000", "postgres", 3, 112),

@@ -69,6 +69,8 @@ unit_costs! {
     POSTGRES_DAY_US "µs", "rest of a day, PostgreSQL", "workday-postgres", "per post, on the primary";
     POSTGRES_BYTES "bytes", "message in PostgreSQL", "workday-postgres", "a live post of 12 words, on one server";
     POSTGRES_DAY_BYTES "bytes", "day's events, PostgreSQL", "workday-postgres", "per post, until they expire";
+    MYSQL_CPU_FACTOR "times", "MySQL's CPU time", "workday-mysql", "over PostgreSQL's, in a busy day";
+    MYSQL_BYTES_FACTOR "times", "MySQL's disk space", "workday-mysql", "over PostgreSQL's, without binary logs";
     PERSON_KIB "KiB", "active person's memory", "workday-memory", "their log, and their share of channels and caches";
     INDEX_MIB "MiB", "embedded index's memory", "workday-memory", "on each gateway";
 }

@@ -27,7 +27,7 @@ const RECONNECT_SECONDS: f64 = 10.0;
 const CELLS_MIN: u64 = 3;
 const CASSANDRA_REPLICAS: f64 = 3.0;
 /// A primary and two standbys, so that writes continue without any one of them.
-const POSTGRES_SERVERS: u64 = 3;
+const SQL_SERVERS: u64 = 3;
 const OPENSEARCH_COPIES: f64 = 2.0;
 /// The share of a disk that may be in use. Compaction and merges need the rest.
 const DISK_SHARE_MAX: f64 = 0.7;
@@ -67,8 +67,8 @@ pub enum Impossible {
     )]
     MoreNodesThanSlots { nodes: u64 },
     #[error(
-        "one PostgreSQL primary on {cores} cores should take at most {most} messages per second; raise --node-cores, \
-         or use --store cassandra"
+        "one PostgreSQL or MySQL primary on {cores} cores should take at most {most} messages per second; \
+         raise --node-cores, or use --store cassandra"
     )]
     PrimaryTooSlow { cores: u64, most: u64 },
 }
@@ -232,39 +232,41 @@ fn channel_nodes(request: &Request, demand: &Demand) -> Result<Tier, Impossible>
     }
 }
 
-fn postgres_post_us(request: &Request) -> f64 {
-    measured::POSTGRES_APPEND_US + request.mix.scale(measured::POSTGRES_DAY_US)
+fn primary_post_us(request: &Request) -> f64 {
+    let factor = if request.store == StoreKind::Mysql { measured::MYSQL_CPU_FACTOR } else { 1.0 };
+    factor * (measured::POSTGRES_APPEND_US + request.mix.scale(measured::POSTGRES_DAY_US))
 }
 
 /// Returns the messages per second that a primary on the largest machine should take.
 fn primary_rate_max(request: &Request) -> u64 {
-    (request.node_cores as f64 * CPU_SHARE_MAX / cores(1.0, postgres_post_us(request))) as u64
+    (request.node_cores as f64 * CPU_SHARE_MAX / cores(1.0, primary_post_us(request))) as u64
 }
 
 /// Plans every server like the primary, because each may become it.
-fn postgres_servers(request: &Request) -> Result<Tier, Impossible> {
+fn sql_servers(request: &Request) -> Result<Tier, Impossible> {
     let most = primary_rate_max(request);
     if request.messages_per_second > most {
         return Err(Impossible::PrimaryTooSlow { cores: request.node_cores, most });
     }
-    let used_cores = cores(request.messages_per_second as f64, postgres_post_us(request));
-    let disk_gib =
-        request.history_gib(measured::POSTGRES_BYTES) + request.day_gib(measured::POSTGRES_DAY_BYTES);
+    let used_cores = cores(request.messages_per_second as f64, primary_post_us(request));
+    let factor = if request.store == StoreKind::Mysql { measured::MYSQL_BYTES_FACTOR } else { 1.0 };
+    let disk_gib = factor
+        * (request.history_gib(measured::POSTGRES_BYTES) + request.day_gib(measured::POSTGRES_DAY_BYTES));
     Ok(Tier {
-        nodes: POSTGRES_SERVERS,
+        nodes: SQL_SERVERS,
         cores_each: whole(used_cores / CPU_SHARE_MAX).max(1),
         memory_gib_each: None,
         disk_gib_each: whole(disk_gib / DISK_SHARE_MAX),
         used_cores: hundredths(used_cores),
         used_memory_mib: None,
         decided_by: Resource::Minimum,
-        nodes_by_cpu: POSTGRES_SERVERS,
+        nodes_by_cpu: SQL_SERVERS,
     })
 }
 
 fn store_nodes(request: &Request) -> Result<Tier, Impossible> {
-    if request.store == StoreKind::Postgres {
-        return postgres_servers(request);
+    if request.store.has_one_primary() {
+        return sql_servers(request);
     }
     let posts = request.messages_per_second as f64;
     if request.store == StoreKind::Cassandra {
@@ -348,7 +350,7 @@ fn notes(request: &Request) -> Vec<String> {
              mentions and {reaction_percent} reactions."
         ),
     ];
-    if request.store == StoreKind::Postgres {
+    if request.store.has_one_primary() {
         notes.push(format!(
             "One primary takes all writes, and only its used cores are counted. On {} cores it ends at {} messages \
              per second.",

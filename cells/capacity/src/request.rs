@@ -27,6 +27,14 @@ pub enum StoreKind {
     Embedded,
     /// PostgreSQL with one primary and two standbys.
     Postgres,
+    /// MySQL with one primary and two replicas.
+    Mysql,
+}
+
+impl StoreKind {
+    pub(crate) fn has_one_primary(self) -> bool {
+        matches!(self, Self::Postgres | Self::Mysql)
+    }
 }
 
 /// The load to plan for, and the limits on the deployment.
@@ -98,7 +106,7 @@ impl Request {
     pub(crate) fn search_kind(&self) -> SearchKind {
         self.search.unwrap_or(match self.store {
             StoreKind::Cassandra => SearchKind::Opensearch,
-            StoreKind::Embedded | StoreKind::Postgres => SearchKind::Embedded,
+            StoreKind::Embedded | StoreKind::Postgres | StoreKind::Mysql => SearchKind::Embedded,
         })
     }
 
