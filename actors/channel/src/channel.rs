@@ -16,6 +16,7 @@ pub mod replay;
 pub mod rights;
 pub mod subscribers;
 
+mod deleted_files;
 mod dispatcher;
 mod held_marks;
 mod injected_bugs;

@@ -7,6 +7,7 @@
 //! 3. [`refresh`] reads the file again, because a scan or a deletion that ended before step 2 has missed the message.
 //!
 //! In steps 1 and 3, a file counts as deleted from the moment that its deletion has stored its mark in the owner's log.
+//! In case step 3 fails, a follow-up of the message looks for a deletion too.
 
 use crate::router::Router;
 use actors_model::command::{Command, CommandResult, Operation};

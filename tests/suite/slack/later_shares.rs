@@ -89,6 +89,33 @@ fn a_message_keeps_no_name_of_a_file_that_an_earlier_release_is_deleting() {
     });
 }
 
+/// The sender has read the files, and dies after its post.
+#[test]
+fn a_late_post_loses_a_deleted_file_and_keeps_one_that_is_only_missing() {
+    LocalNode::acme(async |node| {
+        let (ann, _, c) = node.pair_in(["ann", "bob"], "tea").await;
+        let (workspace, user) = ann.ids();
+        let log = Context::conversation(&workspace, &c.parse().unwrap());
+        let deleted = upload(node, &ann).await;
+        node.ok(&ann, "files.delete", json!({ "file": deleted["id"] })).await;
+        let missing = proto::id::FileId::new(1, 1, &user);
+
+        // The files are checked in this order.
+        let files = [(missing.as_str(), "plan.txt"), (deleted["id"].str(), "chart.txt")]
+            .map(|(id, name)| proto::v1::File { id: id.into(), name: name.into(), ..Default::default() });
+        let content = proto::v1::Content { files: files.into(), ..Default::default() };
+        let post =
+            Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
+        let posted = node.context.execute(log.clone(), Command::by(&user, post)).await.unwrap();
+
+        let stored = async || format!("{:?}", node.events(&log).await);
+        node.until("the name is gone", async || !stored().await.contains("chart.txt")).await;
+        let row = node.context.store.message(&log, posted.us).await.unwrap().unwrap();
+        let names = Vec::from_iter(row.content.unwrap().files.into_iter().map(|file| file.name));
+        assert_eq!(names, ["plan.txt", ""]);
+    });
+}
+
 #[test]
 fn only_the_owner_shares_a_file_and_needs_a_file_scope() {
     LocalNode::acme(async |node| {

@@ -3,7 +3,7 @@
 use super::dedup::SKEW_US;
 use super::outbox::StartedFollowUp;
 use super::reply_guard::ReplyGuard;
-use super::{ActiveChannel, ChannelMsg, load};
+use super::{ActiveChannel, ChannelMsg, deleted_files, load};
 use crate::router::{Router, back_off};
 use crate::{file_shares, home};
 use actors_model::command::{Command, Operation};
@@ -12,15 +12,27 @@ use actors_store::live::with_deleted;
 use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError};
 use cluster::host::{FaultPoint, Host};
 use proto::code;
-use proto::id::ChannelId;
+use proto::id::{ChannelId, UserId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
+use proto::v1::Event;
 use proto::v1::event::Body;
 use ractor::{ActorRef, ActorStatus};
 use std::sync::Arc;
 
 /// The name of a follow-up's task.
 pub const FOLLOW_UP: &str = "channel follow-up";
+
+/// Returns the follow-ups of an event, each with its target log.
+pub(super) fn follow_ups_of(
+    log: &LogId,
+    event: &Event,
+    is_member: impl Fn(&UserId) -> bool,
+) -> Vec<(LogId, Command)> {
+    let mut all = follow_ups::derive(log, event, is_member);
+    all.extend(deleted_files::follow_ups(log, event));
+    all
+}
 
 impl ActiveChannel {
     /// Starts all follow-ups that may run now, or reports that none is left.
@@ -56,7 +68,9 @@ impl ActiveChannel {
                     }
                 }
 
-                let mut refusal = if is_new && has_files {
+                let mut refusal = if let Some(file) = deleted_files::file_of(&command) {
+                    deleted_files::drop_if_deleted(&router, &*store, (&own, seq), file, &command).await.err()
+                } else if is_new && has_files {
                     file_shares::post_scheduled(&router, &*store, &log, command.clone()).await.err()
                 } else if is_new {
                     router.execute(log.clone(), command.clone()).await.err()
@@ -162,7 +176,7 @@ async fn identify_post(
 }
 
 /// Returns the seq of a log's last event that is dropped or older than `us`.
-async fn last_before(store: &dyn Store, log: &LogId, us: Micros) -> Result<u64, StoreError> {
+pub(super) async fn last_before(store: &dyn Store, log: &LogId, us: Micros) -> Result<u64, StoreError> {
     let mut before = 0u64;
     let mut later = load::tail(store, log).await? + 1;
     while before + 1 < later {

@@ -1,6 +1,7 @@
 //! Activates a channel by loading its state from the store, for each of the three kinds of logs.
 
 use super::dedup::DedupWindow;
+use super::dispatcher::follow_ups_of;
 use super::log::LogWriter;
 use super::lookups;
 use super::outbox::FollowUp;
@@ -9,7 +10,6 @@ use crate::router::Router;
 use crate::views::{ViewCache, Views};
 use actors_model::aggregate::{Aggregate, LoadedRow, MissingRow};
 use actors_model::conversation::{Conversation, ConversationLimits};
-use actors_model::follow_ups;
 use actors_model::partial::WantedRows;
 use actors_model::user_log::UserLog;
 use actors_model::workspace_log::WorkspaceLog;
@@ -243,7 +243,7 @@ async fn follow_ups(
                 follow.retain(|(seq, ..)| *seq != settled.seq);
             }
             aggregate.apply_pending_follow_up(event);
-            let follow_ups = follow_ups::derive(id, event, |user| aggregate.is_visible_to(user));
+            let follow_ups = follow_ups_of(id, event, |user| aggregate.is_visible_to(user));
             follow.extend(follow_ups.into_iter().map(|(to, up)| (event.seq, to, up)));
         }
 

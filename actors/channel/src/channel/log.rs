@@ -4,10 +4,10 @@
 //! applied (durable before visible, F3). No second batch is built while one is unresolved (unknown outcome, F5).
 
 use super::dedup::{DedupWindow, KeyLookup};
+use super::dispatcher::follow_ups_of;
 use crate::mailbox_limiter::PendingReply;
 use actors_model::aggregate::EventDraft;
 use actors_model::command::{Command, CommandResult, EventContext};
-use actors_model::follow_ups;
 use actors_store::fence::{PAYLOAD_BYTES_MAX, event_bytes, payload_bytes};
 use actors_store::row_keys::bucket_of;
 use actors_store::{APPEND_BYTES_MAX, APPEND_ROWS_MAX, Append, BatchId, KeyRecord, LogId, ViewWrite};
@@ -260,7 +260,7 @@ impl LogWriter {
         let idle = self
             .in_flight
             .iter()
-            .take_while(|staged| follow_ups::derive(&self.id, &staged.event, |_| true).is_empty());
+            .take_while(|staged| follow_ups_of(&self.id, &staged.event, |_| true).is_empty());
         self.followed + if is_idle { idle.count() as u64 } else { 0 }
     }
     /// Marks the batch in flight as durable and returns its events.

@@ -2,6 +2,7 @@
 
 use super::append::AppendOutcome;
 use super::dedup::KeyLookup;
+use super::dispatcher::follow_ups_of;
 use super::histograms::{persist_histograms, record_fan_out};
 use super::load::RowRead;
 use super::log::StagedEvent;
@@ -15,7 +16,6 @@ use crate::slot::SlotMsg;
 use crate::trace_buffer::{TraceSpan, TraceStage};
 use actors_model::aggregate::{Decision, EventDraft, MissingRow, parking_key_for};
 use actors_model::command::{Command, CommandResult, Operation};
-use actors_model::follow_ups;
 use actors_slack::delivery::Delivery;
 use actors_store::row_keys::bucket_of;
 use actors_store::{BatchId, StoreError, ViewWrite};
@@ -413,8 +413,7 @@ impl ActiveChannel {
             let at_us = batch.durable_us.saturating_sub(u64::try_from(took.as_micros()).unwrap_or(u64::MAX));
             batch.ordered.push(TraceSpan { us, seq, hop: TraceStage::Ordered, at_us, count: 0 });
 
-            let follow_ups =
-                follow_ups::derive(&self.args.id, &event, |user| hot.aggregate.is_visible_to(user));
+            let follow_ups = follow_ups_of(&self.args.id, &event, |user| hot.aggregate.is_visible_to(user));
             self.outbox.extend(follow_ups.into_iter().map(|(log, command)| (seq, log, command)));
 
             // Consumers such as search learn of the event before its sender does.
