@@ -5,7 +5,7 @@
 name: waggle
 services:
   waggle:
-    image: localhost/waggle:0.4.0
+    image: localhost/waggle:0.5.0
     restart: unless-stopped
     ports: ["443:8065"]
     environment:
