@@ -91,6 +91,26 @@ class Hidden(WithChecks):
         self.assertEqual((self.company.sync(), self.company.sync("--accept-drop")), ([], ["demote ann"]))
         self.assertEqual(self.warnings("sync"), "")
 
+    def test_a_user_group_follows_its_group_after_a_rename_on_either_side(self) -> None:
+        self.link("ann", "bob", "cy")
+        self.slapd.change(group("staff", dn("ann"), dn("bob")), group("crew", dn("cy")))
+        self.company.admin("ldap", "set", "--group", f"cn=staff,{BASE}")
+        self.assertEqual(self.company.sync(), ["create_group staff"])
+
+        self.company.admin("usergroup", "change", "staff", "--name", "crew")
+        self.slapd.replace(f"cn=staff,{BASE}", "member", dn("ann"))
+        self.assertEqual((self.company.sync(), self.company.members("crew")), (["update_group staff"], ["ann"]))
+
+        self.company.admin("ldap", "set", "--group", f"cn=crew,{BASE}", "--group", f"cn=staff,{BASE}")
+        self.assertIn("follows another group", self.warnings("sync"))
+        self.assertEqual(self.company.members("crew"), ["ann"])
+
+        self.slapd.change(f"dn: cn=staff,{BASE}\nchangetype: modrdn\nnewrdn: cn=team\ndeleteoldrdn: 1")
+        self.company.admin("ldap", "set", "--group", f"cn=team,{BASE}", "--group", f"cn=crew,{BASE}")
+        self.assertEqual(self.company.sync(), ["create_group crew", "update_group team"])
+        groups = {one["name"]: one["handle"] for one in self.company.request("usergroup.list")["usergroups"]}
+        self.assertEqual((groups, self.company.members("team")), ({"team": "staff", "crew": "crew"}, ["ann"]))
+
 
 class Accounts(WithChecks):
     def load(self, **users: dict[str, str]) -> None:

@@ -10,6 +10,8 @@ use super::person::Person;
 use super::reader::Reader;
 use actors_access::auth;
 use actors_model::names::fold;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of searches for groups in one sync. A member who is not among the people costs one.
@@ -33,6 +35,7 @@ pub(super) type Filled = BTreeSet<String>;
 /// A group without its nested groups' members. People are given by their positions in the listing.
 #[derive(Default)]
 struct Direct {
+    id: Option<String>,
     name: String,
     people: BTreeSet<usize>,
     /// The DNs of the other members, which may be groups.
@@ -45,6 +48,8 @@ struct Direct {
 
 /// A group with all its members.
 pub(super) struct Group {
+    /// A hash of the entry's immutable id, if it shows one.
+    pub(super) id: Option<String>,
     /// Empty if it is missing.
     pub(super) name: String,
     /// The positions of its people in the listing.
@@ -165,11 +170,13 @@ impl<'a> Groups<'a> {
             }
         }
 
-        let name = self.known[&dn_key(dn)].as_ref().map(|top| top.name.clone()).unwrap_or_default();
+        let top = self.known[&dn_key(dn)].as_ref();
+        let id = top.and_then(|top| top.id.clone());
+        let name = top.map(|top| top.name.clone()).unwrap_or_default();
         if name.is_empty() {
             gap = Some(missing(dn));
         }
-        Ok(Group { name, people, gap })
+        Ok(Group { id, name, people, gap })
     }
 
     async fn search(
@@ -186,9 +193,13 @@ impl<'a> Groups<'a> {
     }
 
     async fn read_direct(&mut self, reader: &mut Reader<'_>, dn: &str) -> Result<Option<Direct>, String> {
-        let Some(mut entry) = self.search(reader, dn, &ATTRIBUTES).await? else { return Ok(None) };
+        let id_attribute = reader.id_attribute().to_owned();
+        let attributes = [&ATTRIBUTES[..], &[id_attribute.as_str()]].concat();
+        let Some(mut entry) = self.search(reader, dn, &attributes).await? else { return Ok(None) };
+
+        let id = entry.values(&id_attribute).first().map(|id| auth::hash(&STANDARD.encode(id)));
         let name = entry.text("cn").chars().filter(|c| !c.is_control()).take(NAME_CHARS_MAX).collect();
-        let mut direct = Direct { name, ..Direct::default() };
+        let mut direct = Direct { id, name, ..Direct::default() };
         self.add_members(&mut direct, &entry, "member");
         self.add_members(&mut direct, &entry, "uniqueMember");
         direct.people.extend(entry.texts("memberUid").filter_map(|login| self.by_login.get(&fold(login))));

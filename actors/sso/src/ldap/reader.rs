@@ -146,6 +146,10 @@ impl<'a> Reader<'a> {
         }
     }
 
+    pub(super) fn id_attribute(&self) -> &str {
+        &self.schema.id
+    }
+
     pub(super) async fn is_active_directory(&mut self) -> Result<bool, String> {
         let root = self.entry("", ANY, &["supportedCapabilities"]).await?.unwrap_or_default();
         Ok(root.texts("supportedCapabilities").any(|capability| capability == ACTIVE_DIRECTORY))

@@ -7,6 +7,7 @@ mod directory;
 mod plan;
 mod snapshot;
 pub(super) mod unlinked;
+mod usergroups;
 
 use super::groups::Filled;
 use super::settings::{self, Settings};

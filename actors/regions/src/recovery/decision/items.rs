@@ -236,7 +236,7 @@ fn of_credential<'a>(id: &'a str, what: &'a What, credential: &v1::Credential) -
         "sso" => major("the settings of single sign-on", NOT_REPEATABLE),
         "ldap" | "ldap-trust" => major("the settings of the LDAP directory", NOT_REPEATABLE),
         "ldap-id" | "ldap-import" | "ldap-user" => major("a link to a directory's entry", GRANT),
-        "ldap-groups" | "ldap-lock" | "ldap-status" | "ldap-synced" => {
+        "ldap-groups" | "ldap-lock" | "ldap-status" | "ldap-synced" | "ldap-usergroup" => {
             minor("the state of the directory's sync", GRANT)
         }
         ADDRESS_ITEM_ID => major("the address for sign-in links", NOT_REPEATABLE),

@@ -3,29 +3,22 @@
 use super::plan::{Account, Plan};
 use super::snapshot::Snapshot;
 use super::unlinked::Unlinked;
-use super::{Action, Report, Synced, synced};
+use super::{Action, Report, Synced, synced, usergroups};
 use crate::ldap::settings::Settings;
 use crate::ldap::{AUDITED_AS, Error, audit};
 use crate::scim::Tenant;
-use crate::scim::groups::{self, Group};
+use crate::scim::groups;
 use crate::{identities, people};
 use actors_access::{deactivation, roles};
-use actors_api::items::ITEMS_MAX;
 use actors_context::Context;
 use actors_model::access::Role;
 use actors_model::command::{Command, Operation};
-use actors_model::item_table::PutCondition;
 use actors_model::names::fold;
 use actors_notifications::account;
 use actors_slack::failure::Failure;
 use proto::code;
-use proto::v1::Usergroup;
-use proto::v1::item_row::What;
 use serde_json::json;
 use std::collections::BTreeSet;
-
-/// Maximum number of members of a user group. It fits the size of an item.
-const MEMBERS_MAX: usize = 4000;
 
 pub(super) async fn all(
     tenant: Tenant<'_>,
@@ -80,7 +73,7 @@ pub(super) async fn all(
         // Only leavers and guests are removed from a user group whose group is incomplete.
         let managed = if group.gap.is_some() { &absent } else { &all };
         let name = &group.name;
-        let work = change_group(tenant, name, members, managed, report.dry_run);
+        let work = usergroups::change(tenant, group, &snapshot.groups, members, managed, report.dry_run);
         let changed = if report.dry_run { work.await } else { groups::lock(tenant).hold(work).await? };
         if let Some(Some(action)) = skip_refusal(changed, name, report)? {
             report.add(action, name);
@@ -229,41 +222,4 @@ async fn redirect_mail(tenant: Tenant<'_>, account: &Account) -> Result<bool, Fa
     let entry = if account.may_have_address { account.person.as_ref() } else { None };
     account::mark_verified(context, person, entry.map_or("", |entry| &entry.email)).await?;
     Ok(true)
-}
-
-/// Gives the user group of this name exactly these of the `managed` accounts. Its other members stay.
-#[cluster::boxed]
-async fn change_group(
-    tenant: Tenant<'_>,
-    name: &str,
-    members: &BTreeSet<&str>,
-    managed: &BTreeSet<&str>,
-    is_dry_run: bool,
-) -> Result<Option<Action>, Failure> {
-    let refuse = |why: String| Err(Failure::named(code::INVALID_ARGUMENTS).with("message", why));
-    let mut all = groups::all(tenant).await?;
-    let (action, before) = match all.iter().position(|group| group.is_named(name)) {
-        Some(at) if all[at].is_enabled() => (Action::UpdateGroup, all.swap_remove(at)),
-        Some(_) => return refuse("the user group is disabled".to_owned()),
-        None if all.len() >= ITEMS_MAX => return refuse(format!("it has {ITEMS_MAX} user groups already")),
-        None => (Action::CreateGroup, Group::new(tenant.context, name, &all)),
-    };
-
-    let old: BTreeSet<&str> = before.group.users.iter().map(String::as_str).collect();
-    let new: BTreeSet<&str> = old.difference(managed).chain(members).copied().collect();
-    if action == Action::UpdateGroup && new == old {
-        return Ok(None);
-    }
-    if new.len() > MEMBERS_MAX {
-        return refuse(format!("a user group may have at most {MEMBERS_MAX} members"));
-    }
-
-    if !is_dry_run {
-        let verb = if action == Action::CreateGroup { "ldap.group.create" } else { "ldap.group.update" };
-        audit(tenant, verb, json!({ "usergroup": before.id })).await?;
-        let group = Usergroup { users: new.into_iter().map(str::to_owned).collect(), ..before.group.clone() };
-        let log = Context::workspace(tenant.workspace);
-        tenant.context.put_item(&log, &before.id, What::Usergroup(group), PutCondition::Either).await?;
-    }
-    Ok(Some(action))
 }
