@@ -10,9 +10,6 @@ use crate::region::RegionSettings;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// With fewer cells than this, the others cannot be a majority without the largest, whatever their sizes.
-const CELLS_MIN: usize = 3;
-
 /// One node's view of all cells at one moment.
 pub struct ClusterOverview {
     overview: Overview,
@@ -175,21 +172,16 @@ impl ClusterOverview {
     /// Returns one sentence for each health issue of the nodes and cells.
     pub fn health_issues(&self) -> Vec<String> {
         let mut issues = self.faults();
-        if !self.has_only_unequal_cells(&issues) {
+        if !issues.is_empty() {
             issues.extend(self.majority_risk());
         }
         issues
     }
 
-    /// Returns the risk of unequal cells that all work. It is no issue, because scripts wait for issues to end, and
-    /// this one lasts until a node is added.
+    /// Returns the risk of too few or unequal cells that all work. It is no issue, because scripts wait for issues to
+    /// end, and this one lasts until a node is added.
     pub fn health_warning(&self) -> Option<String> {
-        let risk = self.majority_risk()?;
-        self.has_only_unequal_cells(&self.faults()).then_some(risk)
-    }
-
-    fn has_only_unequal_cells(&self, faults: &[String]) -> bool {
-        faults.is_empty() && self.cells().iter().filter(|cell| cell.blocks > 0).count() >= CELLS_MIN
+        if self.faults().is_empty() { self.majority_risk() } else { None }
     }
 
     /// Returns the nodes, cells and regions that do not work or are drained.

@@ -106,15 +106,12 @@ impl Node {
         Self::balanced(serve_options(&[]).cells(cells, nodes)).await
     }
 
-    /// Starts a cluster and waits until it is balanced and healthy. Two cells are never healthy, because neither
-    /// is a majority, so for them it waits only until all nodes are up.
+    /// Starts a cluster and waits until it is balanced and healthy.
     pub async fn balanced(options: ServeOptions) -> Result<Self> {
         let cluster = Self::open(options).await?;
         cluster.until_up().await?;
         cluster.cluster_json(&["rebalance"]).await?;
-        if cluster.members().iter().map(|member| &member.cell).collect::<BTreeSet<_>>().len() != 2 {
-            cluster.until_healthy().await?;
-        }
+        cluster.until_healthy().await?;
         Ok(cluster)
     }
 

@@ -95,8 +95,8 @@ async fn frozen_cell_is_drained_without_a_majority_and_loses_its_connections() -
     // No client gives up by itself during this test.
     let serve = serve_options(&[("WAGGLE_ACTORS__PING_INTERVAL_MS", "600000")]).cells(2, 2);
     let cells = Node::balanced(serve).await?;
-    let issue = "if cell-1 or cell-2 is lost, the remaining cells cannot form a majority";
-    cells.cluster_exits("health", 1, issue).await?;
+    let warning = "if cell-1 or cell-2 is lost, the remaining cells cannot form a majority";
+    cells.cluster_exits("health", 0, warning).await?;
     let (ann, channel) = cells.person_in("ann", "tea").await?;
     let home = cells.home_of("tea").await?;
     let clients = try_join_all((0..8).map(|_| cells.client(&ann))).await?;
