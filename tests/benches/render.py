@@ -97,6 +97,10 @@ class Figure:
     def __rtruediv__(self, dividend: float) -> "Figure":
         return Figure(dividend / self.value, [dividend / sample for sample in self.samples])
 
+    def __gt__(self, other: "Figure") -> bool:
+        """Lets `max` choose among figures, for a target that they share."""
+        return self.value > other.value
+
     def __le__(self, target: float) -> "Comparison":
         return Comparison(self, operator.le, target)
 
