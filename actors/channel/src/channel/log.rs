@@ -269,6 +269,8 @@ impl LogWriter {
         self.durable += done.len() as u64;
         self.durable_us = done.last().map_or(self.durable_us, |last| last.event.us);
         self.written = true;
+        // The batch has stored this, and the next must not store less while a follow-up is pending.
+        self.set_followed(self.stored_followed);
         done
     }
     /// Frees what a burst of commands or retries has left behind.

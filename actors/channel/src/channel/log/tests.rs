@@ -212,7 +212,10 @@ fn event_without_follow_ups_is_complete_with_its_append() {
             let joined = EventDraft::silent(Body::Joined(Joined { user: "U1".into(), ..Joined::default() }));
             stage_as(&mut log, "", if seq == follow_up_at { joined } else { draft(1) }, NOW);
         }
-        log.take_batch(BatchId([1; 16])).unwrap().followed
+        let stored = log.take_batch(BatchId([1; 16])).unwrap().followed;
+        log.mark_applied();
+        assert_eq!(log.followed(), stored, "the next batch starts from there");
+        stored
     };
     assert_eq!(followed(5, 0), 8);
     assert_eq!(followed(5, 7), 6, "the second event has a follow-up");
