@@ -64,8 +64,8 @@ async fn a_node_unloads_logs_to_stay_within_its_share_and_loses_no_post() -> Res
     node.until_metric("waggle_memory_share_used_bytes{share=\"logs\"}", ..=(32 * MIB) as f64).await?;
     for channel in &channels {
         node.post(&ann.token, channel, "last").await?;
-        let history = node.ok("conversations.history", &ann.token, json!({ "channel": channel })).await?;
-        assert_eq!(elements(&history["messages"]).filter(|message| message["subtype"].is_null()).count(), 25);
+        // A node that is short of memory returns shorter pages.
+        assert_eq!(http::posts(&node.base_url, &ann.token, channel).await?.len(), 25);
     }
     Ok(())
 }

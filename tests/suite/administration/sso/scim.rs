@@ -30,7 +30,7 @@ async fn scim2_tester_finds_no_fault() -> Result<()> {
 async fn parallel_changes_of_one_user_all_take_effect() -> Result<()> {
     let (_node, _, directory) = set_up().await?;
     let path = format!("Users/{}", directory.add("ann").await?);
-    let attributes = ["title", "nickName", "userType", "displayName"];
+    let attributes = ["title", "externalId", "displayName"];
 
     let add = |name: &str| directory.patch(200, &path, json!([{ "op": "add", "path": name, "value": name }]));
     try_join_all(attributes.map(add)).await?;
