@@ -71,7 +71,7 @@ impl Bugs {
         pool::run(0..trials.len() as u64, &start, &mut |ended| {
             let trial = &trials[detections.len()];
             let found = match ended.property() {
-                Some(by) => Some(Detection::new(&ended, by)),
+                Some(by) => Some(Detection { seed: trial.kept_seed, ..Detection::new(&ended, by) }),
                 None => self.search(&trial.arguments)?,
             };
             trial.print(found.as_ref());
