@@ -54,6 +54,7 @@ mod region_episodes;
 mod region_users;
 pub mod regions;
 pub(super) mod rows;
+mod rows_backup;
 mod rows_losses;
 mod subscriber;
 pub mod write_behind;

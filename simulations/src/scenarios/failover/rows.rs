@@ -6,13 +6,14 @@
 //! - every acknowledged command is in its log once, at its acknowledged seq, and in its sender's order;
 //! - no head that a read has returned is lost;
 //! - the views finally equal the log, and no row holds deleted text;
+//! - a backup's cut is one moment in the logs of all shards;
 //! - every process notices a shard that has lost commits, and none reports a loss otherwise.
 
 use super::engine_load::{Load, USERS};
 use super::engine_rivals::Rivals;
 use super::fixture::FailoverCluster;
 use super::layout::{Backend, Layout};
-use super::rows_losses as losses;
+use super::{rows_backup as backup, rows_losses as losses};
 use crate::harness::sim_database::LATE_MAX;
 use crate::harness::sim_shards::SimShards;
 use crate::scenarios::Settings;
@@ -45,6 +46,7 @@ const OUTAGE: Duration = Duration::from_secs(5);
 pub(crate) async fn run(world: World, settings: Settings) -> Checked {
     Box::pin(compete(&world)).await?;
     Box::pin(losses::run(&world)).await?;
+    backup::run(&world).await?;
 
     let database = new_database(&world, "database");
     let fixture = FailoverCluster::start(&world, Layout::on(Backend::Shards(database.clone())), USERS).await;
@@ -62,7 +64,7 @@ pub(crate) async fn run(world: World, settings: Settings) -> Checked {
     load.check(&store, &|| database.dump()).await
 }
 
-fn new_database(world: &World, label: &str) -> SimShards {
+pub(super) fn new_database(world: &World, label: &str) -> SimShards {
     let shards = (world.seed() % SHARDS_MAX) as usize;
     let mut database = SimShards::new(world, label, shards.max(1), true);
     database.has_layout = shards > 0;
@@ -109,7 +111,7 @@ fn any_place(rng: &Entropy) -> Place {
 }
 
 /// Changes the shards, or cuts a replica off and then reconnects or promotes it.
-async fn change_servers(world: &World, database: &SimShards, rng: &Entropy) {
+pub(super) async fn change_servers(world: &World, database: &SimShards, rng: &Entropy) {
     if database.has_layout && rng.chance(1, 5) {
         // Each number of shards has its own names, so this always differs from the present one.
         let others = Vec::from_iter((1..=SHARDS_MAX as usize).filter(|count| *count != database.shards()));

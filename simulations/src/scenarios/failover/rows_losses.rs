@@ -38,7 +38,7 @@ pub(super) async fn run(world: &World) -> Checked {
     Ok(())
 }
 
-async fn append(store: &dyn Store, log: &LogId, tail: u64) -> Result<Appended, StoreError> {
+pub(super) async fn append(store: &dyn Store, log: &LogId, tail: u64) -> Result<Appended, StoreError> {
     let seq = tail + 1;
     let events = vec![Event {
         seq,
