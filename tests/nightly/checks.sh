@@ -249,6 +249,8 @@ nightly_check_scenarios() {
   for kept in 35 47; do
     simulate "surfaces-$kept" --scenario surfaces --seeds "$kept"
   done
+  # Active Directory hid the expiry of every account, and no alert was raised.
+  simulate directory-kept --scenario directory --seeds 155054577993094
   # A session that joined many channels delivered nothing while it read their member rows one by one.
   simulate regions-kept --scenario regions --seeds 80594618986802
   # A node stopped while the owners of the calm period were read.

@@ -23,8 +23,6 @@ pub(super) const SYNC_BYTES_MAX: usize = 128 << 20;
 const PEOPLE_MAX: usize = 100_000;
 /// The capability by which Active Directory is recognised.
 const ACTIVE_DIRECTORY: &str = "1.2.840.113556.1.4.800";
-/// The ports of Active Directory's global catalog, which has only some attributes.
-const CATALOG_PORTS: [u16; 2] = [3268, 3269];
 /// The filter that every entry matches.
 const ANY: &str = "(objectClass=*)";
 /// Number of people for whom it is checked one by one whether a mark is hidden. With more in doubt, it is.
@@ -52,7 +50,6 @@ pub(super) struct Reader<'a> {
     connection: Box<dyn Connection>,
     settings: &'a Settings,
     schema: Schema,
-    is_catalog: bool,
     now_us: Micros,
 }
 
@@ -110,7 +107,6 @@ impl<'a> Reader<'a> {
             ca_certificates: &source.ca_certificates,
             bytes_max,
         };
-        let is_catalog = server.url.port().is_some_and(|port| CATALOG_PORTS.contains(&port));
 
         let mut connection = client.connect(server).await.map_err(|error| format!("{url}: {error}"))?;
         if !source.bind_dn.is_empty() {
@@ -125,7 +121,6 @@ impl<'a> Reader<'a> {
             connection,
             settings,
             schema: source.schema(),
-            is_catalog,
             // An expiry erases nothing, so the later of the two times decides it, also while the node is paused.
             now_us: context.host.now_us().max(context.router.clock().reference_us().unwrap_or(0)),
         })
@@ -182,15 +177,9 @@ impl<'a> Reader<'a> {
     }
 
     fn people(&self, entries: Vec<Entry>) -> Result<Vec<Person>, String> {
-        let mut required = Vec::new();
-        if self.settings.source.is_active_directory {
-            required.push(FLAGS);
-            // One right covers both. With the flags but without any expiry, the server may just not have the latter.
-            if self.is_catalog || entries.iter().any(|entry| !entry.values(EXPIRY).is_empty()) {
-                required.push(EXPIRY);
-            }
-        }
-        entries.into_iter().map(|entry| Person::of(&entry, &self.schema, &required, self.now_us)).collect()
+        // Active Directory gives every user both, so an entry that lacks one hides it.
+        let required: &[&str] = if self.settings.source.is_active_directory { &[FLAGS, EXPIRY] } else { &[] };
+        entries.into_iter().map(|entry| Person::of(&entry, &self.schema, required, self.now_us)).collect()
     }
 
     /// Checks that people can be searched for, and that the first one has an id.

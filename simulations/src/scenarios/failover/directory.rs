@@ -194,6 +194,7 @@ impl Scenario {
                 status = self.operate("ldap.show", json!({})).await["sync"].take();
             }
         }
+        world.narrate(|| format!("the last sync: {status}"));
         Ok(status["problem"].is_string() || status["gaps"].is_array())
     }
 
@@ -297,6 +298,9 @@ impl Scenario {
             }
         };
         self.fixture.world.count(&format!("directory.{name}"), 1);
+        self.fixture
+            .world
+            .narrate(|| format!("{name}: {}, while {:?} is hidden", login(person), state.hidden));
     }
 
     async fn check(&self, before: &BTreeMap<String, Access>, is_alerted: bool) -> Checked {
