@@ -88,8 +88,12 @@ fn kinds(state: &State, scene: &Scene, row: &Row) -> Vec<&'static str> {
 fn is_change((log, event): &&(LogId, Event)) -> bool {
     match &event.body {
         Some(Body::TokenIssued(_) | Body::TokenRevoked(_)) => true,
+        // An earlier case has scheduled it.
+        Some(Body::Posted(posted)) if posted.content.as_ref().is_some_and(|content| content.deferred) => {
+            false
+        }
         Some(Body::ItemKept(ItemKept { id, .. }) | Body::ItemDropped(ItemDropped { id, .. }))
-            if id == "scim-lock" =>
+            if id == "scim-lock" || id.starts_with("scim-user-lock:") =>
         {
             false
         }

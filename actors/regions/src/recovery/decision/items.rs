@@ -250,8 +250,18 @@ fn of_credential<'a>(id: &'a str, what: &'a What, credential: &v1::Credential) -
 }
 
 fn is_short_lived(start: &str) -> bool {
-    ["session", "link", "challenge", "setup-totp", "new-email", "sso-ticket", "sso-mail", "scim-lock"]
-        .contains(&start)
+    [
+        "session",
+        "link",
+        "challenge",
+        "setup-totp",
+        "new-email",
+        "sso-ticket",
+        "sso-mail",
+        "scim-lock",
+        "scim-user-lock",
+    ]
+    .contains(&start)
         || start.starts_with("limit-")
 }
 
