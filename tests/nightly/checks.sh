@@ -250,7 +250,9 @@ nightly_check_scenarios() {
     simulate "surfaces-$kept" --scenario surfaces --seeds "$kept"
   done
   # Active Directory hid the expiry of every account, and no alert was raised.
-  simulate directory-kept --scenario directory --seeds 155054577993094
+  simulate directory-expiry --scenario directory --seeds 155054577993094
+  # While a group was missing, the sync forgot that its nested group had members, and later demoted them.
+  simulate directory-nested --scenario directory --seeds 155054577993128
   # A session that joined many channels delivered nothing while it read their member rows one by one.
   simulate regions-kept --scenario regions --seeds 80594618986802
   # A node stopped while the owners of the calm period were read.

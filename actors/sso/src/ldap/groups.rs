@@ -117,8 +117,14 @@ impl<'a> Groups<'a> {
         }
     }
 
-    /// Returns what the next sync compares the groups with.
-    pub(super) fn into_filled(self) -> Filled {
+    /// Returns what the next sync compares the groups with. After a gap, that includes the groups that were not
+    /// reached, because they may be nested in the one that is missing.
+    pub(super) fn into_filled(mut self, has_gaps: bool) -> Filled {
+        if has_gaps {
+            let room = FILLED_MAX - self.filled.len();
+            let unreached = Vec::from_iter(self.filled_before.difference(&self.filled).take(room).cloned());
+            self.filled.extend(unreached);
+        }
         self.filled
     }
 

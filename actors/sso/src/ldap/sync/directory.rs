@@ -67,7 +67,7 @@ impl Directory {
         };
         gaps.extend(admins.as_ref().and_then(|group| group.gap.clone()).filter(|gap| !gaps.contains(gap)));
 
-        let filled = known.into_filled();
+        let filled = known.into_filled(!gaps.is_empty());
         let positions = positions(&listing.people, &settings.issuer);
         Ok(Self { listing, positions, groups, admins, filled, gaps })
     }
