@@ -1,10 +1,11 @@
-//! Erases what a region keeps of another region's workspace outside its logs and completed files.
+//! Erases what a region keeps of another region's workspace, and what replication does not remove.
 //!
 //! Owns: nothing durable. The notices of deletions are items that `actors_deletion` stores.
 //! Promises: each notice reaches every peer region, however long that region is down.
 //! May lose: which regions have a notice. They then get it again.
 //! Never does: send a name to another region.
 
+use crate::files;
 use crate::region::Region;
 use actors_deletion::notices;
 use bytes::Bytes;
@@ -13,6 +14,7 @@ use cluster::node::RegionId;
 use cluster::ownership::slots::Slot;
 use futures::FutureExt;
 use prost::Message;
+use proto::id::{ConversationId, WorkspaceId};
 use proto::v1::Deletion;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -44,6 +46,21 @@ pub(crate) fn start(region: &Region) {
     Job::every("deletion notices", INTERVAL).first_after(INTERVAL).spawn(&region.context.host, sender);
 }
 
+/// Has a peer apply a notice.
+#[cluster::boxed]
+async fn send(region: &Region, peer: &RegionId, notice: &Deletion) -> Result<(), JobError> {
+    region.replication.call(peer, SERVICE, notice.encode_to_vec().into()).await?;
+
+    // Content without a file belongs to a person and a workspace, but to no channel.
+    let workspace = WorkspaceId::parse(&notice.workspace)?;
+    let record = region.replication.record(&workspace).await?;
+    let is_standby = record.is_some_and(|record| record.standby.as_ref() == Some(peer));
+    if is_standby && ConversationId::parse(&notice.subject).is_err() {
+        files::remove_unused_copies(&region.context, &workspace).await?;
+    }
+    Ok(())
+}
+
 struct Sender {
     region: Region,
     /// The regions that have applied each stored notice.
@@ -69,8 +86,8 @@ impl Work for Sender {
             for (id, notice) in page {
                 let applied = self.applied.entry(id.clone()).or_default();
                 for peer in &(replication.peers() - &*applied) - &unreachable {
-                    match replication.call(&peer, SERVICE, notice.encode_to_vec().into()).await {
-                        Ok(_) => _ = applied.insert(peer),
+                    match send(&self.region, &peer, &notice).await {
+                        Ok(()) => _ = applied.insert(peer),
                         // The cluster's health already names an unreachable region.
                         Err(_) if !self.region.reaches(&peer).await => _ = unreachable.insert(peer),
                         Err(error) => {

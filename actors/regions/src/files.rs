@@ -11,7 +11,7 @@ use actors_context::Context;
 use actors_files::FILES_FOLDER;
 use actors_files::blobs::BlobStore;
 use actors_files::inventory::Inventory;
-use actors_replication::Replication;
+use actors_replication::{Divergence, Replication};
 use cluster::host::Host;
 use cluster::jobs::JobError;
 use cluster::node::RegionId;
@@ -123,6 +123,35 @@ pub async fn copy(context: &Context, workspace: &WorkspaceId) -> Result<()> {
             sends.push(storage.send(&standby, folder).boxed());
         }
         try_join_all(sends).await?;
+    }
+    Ok(())
+}
+
+/// In the home: removes the folders that only the standby has, and to which no row refers. An upload leaves one in the
+/// former home if a move refuses it after its content was stored.
+#[cluster::boxed]
+pub(crate) async fn remove_unused_copies(context: &Context, workspace: &WorkspaceId) -> Result<()> {
+    let Some(storage) = context.router.extensions().get::<Storage>() else { return Ok(()) };
+    let Some(record) = storage.replication.fresh_record(workspace).await? else { return Ok(()) };
+    // In any other state, a full copy or the removal of the standby follows.
+    let is_settled = record.is_ready() && record.divergence == Divergence::None;
+    let standby = match &record.standby {
+        Some(standby) if is_settled && record.home == *storage.replication.region() => standby,
+        _ => return Ok(()),
+    };
+
+    let own = storage.folders(workspace).await?;
+    let mut surplus = storage.folders_in(standby, workspace).await?;
+    surplus.retain(|folder| !own.contains(folder));
+    if surplus.is_empty() {
+        return Ok(());
+    }
+
+    // This region may have lost content that is in use, so it fetches that first.
+    storage.check_exclusive().await?;
+    take_over(context, workspace).boxed().await?;
+    for folder in &surplus {
+        storage.send(standby, folder).boxed().await?;
     }
     Ok(())
 }
