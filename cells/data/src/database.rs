@@ -126,7 +126,9 @@ impl OpenDatabase {
     /// Returns the source of this node's backups. Every node calls it once, because a capture needs all nodes.
     pub fn for_backups(&self, host: &Host) -> backup::Database {
         match self.0.clone() {
-            Kind::Cassandra { store, .. } => backup::Database::on_cassandra(host, store),
+            Kind::Cassandra { store, keyspace, .. } => {
+                backup::Database::on_cassandra(host, store).in_keyspace(keyspace)
+            }
             Kind::Postgres(store) => backup::Database::with_snapshots(self.engine(), move || {
                 let store = store.clone();
                 Box::pin(async move { store.snapshot().await })

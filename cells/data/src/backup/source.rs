@@ -114,6 +114,17 @@ impl Source {
         Ok(self.host.blocking(work).await.context("the node is stopping")??)
     }
 
+    /// Returns the identity by which the nodes know the store of which this is a copy.
+    async fn identity(&self, copy: &RedbStore) -> Option<StoreIdentity> {
+        let identity = StoreIdentity::read(copy).await.ok()??;
+        match &self.origin {
+            Origin::Database(Database { keyspace: Some(keyspace), .. }, _) => {
+                Some(identity.in_keyspace(keyspace))
+            }
+            _ => Some(identity),
+        }
+    }
+
     /// Takes a snapshot, and lists the blobs that it refers to.
     async fn snapshot(&self, store: RedbStore) -> Result<(Snapshot, Blobs)> {
         self.blocking(move || {
@@ -232,7 +243,7 @@ impl Sender {
             let mut summary = Summary { created_us, store_format: FORMAT, files, ..Summary::default() };
             summary.gaps = absent.len() as u64;
             summary.lost_since_us = unconfirmed_loss(&store, created_us).await.ok().flatten();
-            summary.store = StoreIdentity::read(&store).await.ok().flatten().map(|store| store.to_string());
+            summary.store = self.source.identity(&store).await.map(|identity| identity.to_string());
             summary.file_storage = Claim::read(&store).await.ok().flatten().map(|claim| claim.mark);
             summary.warnings.extend(absent.first().map(|first| {
                 format!(

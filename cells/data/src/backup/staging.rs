@@ -30,6 +30,8 @@ type Chunk = (Part, Vec<Row>);
 pub struct Database {
     pub(super) store: Arc<dyn Store>,
     method: Method,
+    /// The keyspace, whose name is part of the store's identity.
+    pub(super) keyspace: Option<String>,
 }
 
 /// How a database yields one moment.
@@ -45,19 +47,24 @@ impl Database {
         store: Arc<dyn Store>,
         snapshot: impl Fn() -> StoreFuture<Arc<dyn BulkStore>> + Send + Sync + 'static,
     ) -> Self {
-        Self { store, method: Method::Snapshot(Arc::new(snapshot)) }
+        Self { store, method: Method::Snapshot(Arc::new(snapshot)), keyspace: None }
     }
 
     /// Describes a keyspace, and makes this engine take part in the backups of all nodes. Every node must call it.
     pub fn on_cassandra(host: &Host, store: CassandraStore) -> Self {
         host.spawn("backup captures", store.clone().watch_captures());
-        Self { store: Arc::new(store.clone()), method: Method::Capture(Arc::new(store)) }
+        Self { store: Arc::new(store.clone()), method: Method::Capture(Arc::new(store)), keyspace: None }
+    }
+
+    /// Names the keyspace, so that its backups are not taken for those of a clone.
+    pub(crate) fn in_keyspace(self, keyspace: String) -> Self {
+        Self { keyspace: Some(keyspace), ..self }
     }
 
     /// Like [`Self::on_cassandra`], for a store on shards.
     pub fn on_shards(host: &Host, store: RowStore) -> Self {
         host.spawn("backup captures", store.clone().watch_captures());
-        Self { store: Arc::new(store.clone()), method: Method::Capture(Arc::new(store)) }
+        Self { store: Arc::new(store.clone()), method: Method::Capture(Arc::new(store)), keyspace: None }
     }
 }
 
