@@ -32,7 +32,7 @@ mod rows;
 mod snapshots;
 mod watermarks;
 
-pub use actors_store::capture::{Capture, Cut};
+pub use capture::{Capture, Cut};
 
 use crate::statement::{Get, ReadMode, Row, Select, Statements, Table, Versioned};
 use actors_store::indexes::ChangeKey;

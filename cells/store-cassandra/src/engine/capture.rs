@@ -1,9 +1,13 @@
 //! The rows of a backup's [capture](actors_store::capture). A node stores the copy of an append before it tries it.
 
+mod released;
+
+pub use released::{Capture, Cut};
+
 use super::rows::{LOG_FIRST, PAGE_ROWS_MAX, Writes};
 use super::{CassandraStore, Result, keys};
 use crate::statement::{Change, Partition, ReadMode, Register, Row, Select, Table};
-use actors_store::capture::{self, Capture, CaptureStore, CapturedAppend, PAGE_APPENDS, Retention, State};
+use actors_store::capture::{self, CaptureStore, CapturedAppend, PAGE_APPENDS, Retention, State};
 use actors_store::page::LOG_PAGE_BYTES;
 use actors_store::row_keys::bucket_of;
 use actors_store::{Append, LogId, ScanFuture, StoreError};
@@ -12,7 +16,6 @@ use prost::Message;
 use proto::record::Record;
 use proto::ts::Micros;
 use proto::v1::LogRow;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -55,12 +58,6 @@ impl CassandraStore {
     #[cluster::boxed]
     pub async fn watch_captures(self) {
         capture::watch(&self).await;
-    }
-
-    /// Begins a capture. Returns `None` if another is running.
-    #[cluster::boxed]
-    pub async fn begin_capture(&self) -> Result<Option<Capture>> {
-        Capture::begin(Arc::new(self.clone())).await
     }
 
     /// Records an append that is about to be tried. Its key is the log, the previous tail, the round and the batch.
