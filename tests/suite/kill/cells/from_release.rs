@@ -166,8 +166,27 @@ async fn fifth_release_on_postgres_is_upgraded_cell_by_cell_and_migrated() -> Re
     traffic.during("migration of the schema", Box::pin(migration)).await?;
     // A node uses the new version from its next start.
     traffic.during("restart of a cell", Box::pin(upgrade_cell(&mut cells, CELLS[0]))).await?;
+    Box::pin(verify_on_postgres(traffic, cells, &url)).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sixth_release_on_postgres_is_upgraded_cell_by_cell() -> Result<()> {
+    let server = Postgres::start(None)?;
+    let url = url_of(&[&server]);
+    let mut cells = Node::balanced(released_cells(SIXTH_RELEASE)?.args(&["--store", &url])).await?;
+    let traffic = Box::pin(Traffic::start(&cells, false)).await?;
+
+    for cell in CELLS {
+        traffic.during(&format!("upgrade of {cell}"), Box::pin(upgrade_cell(&mut cells, cell))).await?;
+        cells.until_healthy().await?;
+    }
+    Box::pin(verify_on_postgres(traffic, cells, &url)).await
+}
+
+/// Verifies the traffic, and that no node took the upgrade for a store that went back in time.
+async fn verify_on_postgres(traffic: Traffic, cells: Node, url: &str) -> Result<()> {
     let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 1 })?;
-    let config = cells_store_postgres::Config::default().with_url(&url);
+    let config = cells_store_postgres::Config::default().with_url(url);
     let store = cells_store_postgres::connect(&machine.host(), &config).await?;
     assert_eq!(store.went_back_at(), None);
     Box::pin(traffic.verify_on(cells, Some(&store))).await
