@@ -56,7 +56,7 @@ impl Database {
         Self { store: Arc::new(store.clone()), method: Method::Capture(Arc::new(store)), keyspace: None }
     }
 
-    /// Names the keyspace, so that its backups are not taken for those of a clone.
+    /// Sets the keyspace. Its name distinguishes the backups of this store from those of a clone.
     pub(crate) fn in_keyspace(self, keyspace: String) -> Self {
         Self { keyspace: Some(keyspace), ..self }
     }
