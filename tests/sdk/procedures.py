@@ -28,12 +28,14 @@ class Coverage(unittest.TestCase):
 
     def test_every_command_in_the_text_exists(self) -> None:
         found = set()
-        for page in PAGES:
-            text = (TOP / PAGES[page]).read_text()
+        # The command line's reference is generated from the commands themselves.
+        for page in set((TOP / "docs").rglob("*.md")) - {TOP / "docs/reference/cli.md"}:
+            text = page.read_text()
             found |= set(re.findall(r"`waggle ([a-z][^`.]*)`", text))
             for group, rows in re.findall(r"^\| `waggle (\w+) \.\.\.`.*\n((?:\|.*\n)+)", text, re.MULTILINE):
                 firsts = "".join(re.findall(r"^\| (.*?) \| ", rows, re.MULTILINE))
-                found |= {f"{group} {words}".removesuffix(" ...") for words in re.findall("`(.*?)`", firsts)}
+                named = [words for words in re.findall("`(.*?)`", firsts) if not words.startswith("-")]
+                found |= {f"{group} {words}".removesuffix(" ...") for words in named}
         self.assertGreater(len(found), 40)
         for command in found:
             parsed = subprocess.run([binary(), *command.split(), "--help"], capture_output=True, text=True)
