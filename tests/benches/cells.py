@@ -22,6 +22,8 @@ CONNECTING_MAX = 32
 # The number of workspaces that post, and their total rate.
 POSTERS = 20
 POSTS_PER_S = 200
+# How long the affected workspaces post from the start of a drain: the drain's target.
+DRAIN_POSTING_S = 10
 DRAINED, DRAINED_NODES = "cell-2", ("node-3", "node-4")
 
 
@@ -150,6 +152,8 @@ def posting(port: int, workspaces: list[Workspace], seconds: int) -> Iterator[di
         publisher.line()
         yield result
         result.update(json.loads(publisher.line()))
+    if result["closed"]:
+        raise RuntimeError(f"{result['closed']} senders' connections were closed, so their posts were not sent")
     result["failed"] = total - result["acked"]
 
 
@@ -172,19 +176,21 @@ def at_rest(cluster: Cluster, others: list[Workspace], seconds: int) -> dict[str
 def in_drains(
     cluster: Cluster, listeners: Listeners, others: list[Workspace], affected: list[Workspace], seconds: int
 ) -> tuple[dict[str, float], dict[str, float]]:
-    """Drains and undrains a cell for the whole sample. Returns what the other cell saw, and the first drain's times."""
+    """Times one drain, and then drains and undrains for a whole sample. Returns the other cell's view and the times."""
     errors = listeners.errors
     figures = {"step_s": order(cluster, listeners, "drain", DRAINED, "--percent", "1")}
 
+    # An undrain asks these senders to reconnect, which the load generator cannot do, so they end before it.
+    with posting(cluster.gateways["node-5"], affected, DRAIN_POSTING_S) as moved:
+        figures["drain_s"] = order(cluster, listeners, "drain", DRAINED)
+    figures["undrain_s"] = order(cluster, listeners, "undrain", DRAINED)
+
     meter = machine.Meter(cluster)
-    with (
-        posting(cluster.gateways["node-1"], others, seconds) as beside,
-        posting(cluster.gateways["node-5"], affected, seconds) as moved,
-    ):
+    with posting(cluster.gateways["node-1"], others, seconds) as beside:
         end = time.monotonic() + seconds
         while time.monotonic() < end:
-            figures.setdefault("drain_s", order(cluster, listeners, "drain", DRAINED))
-            figures.setdefault("undrain_s", order(cluster, listeners, "undrain", DRAINED))
+            order(cluster, listeners, "drain", DRAINED)
+            order(cluster, listeners, "undrain", DRAINED)
 
     figures |= {"longest_wait_in_drain_ms": moved["max_ms"], "socket_errors_in_drains": listeners.errors - errors}
     return beside | meter.stop() | {"failed": beside["failed"] + moved["failed"]}, figures
@@ -238,7 +244,7 @@ def drains(repeats: int, scale: float) -> Samples:
             moves = [(workspace, before[at], after[at]) for at, workspace in enumerate(workspaces)]
             order(cluster, listeners, "undrain", DRAINED)
             others = [workspace for workspace, old, _ in moves if old == "cell-1"][:POSTERS]
-            # These post at a gateway of the cell that inherits them, so their connections never have to move.
+            # These post at a gateway of the cell that inherits them, so a drain does not move their connections.
             affected = [workspace for workspace, old, new in moves if (old, new) == (DRAINED, "cell-3")][:POSTERS]
             for _ in range(repeats):
                 samples.add(**repetition(cluster, listeners, others, affected, latency.seconds(scale)))
