@@ -7,7 +7,7 @@ use crate::schema::Schema;
 use crate::{Config, OpenError, Report};
 use actors_store::StoreError;
 use actors_store::keys::Key;
-use cells_store_rows::completeness::{heads, last_event, unfinished_copy};
+use cells_store_rows::completeness::{heads, is_whole, unfinished_copy};
 use cells_store_rows::shards::{Cause, Failure, Link, Operation, Session, Shard, Verb};
 use cells_store_rows::{Entry, Filter, Range, RowStore, after};
 use cluster::host::Host;
@@ -18,7 +18,7 @@ use std::time::Duration;
 /// Vitess takes a moment to learn of a new table or vindex. Their creation is tried this often, at this interval.
 const CREATION_ATTEMPTS_MAX: u32 = 20;
 const CREATION_INTERVAL: Duration = Duration::from_millis(250);
-/// The number of logs that one read checks.
+/// The number of logs that one read lists.
 const LOGS_PER_READ: usize = 1000;
 /// The first byte of the keys with which a transaction is tried. No stored row has it.
 const TRIAL_KIND: u8 = 0xfe;
@@ -70,23 +70,17 @@ impl Inspection<'_> {
         Ok(!self.read(&[Range::single(key)]).await?[0].is_empty())
     }
 
-    async fn count_logs_without_last_event(&self) -> Result<usize, OpenError> {
+    async fn count_incomplete_logs(&self) -> Result<usize, OpenError> {
+        let read = |ranges: Vec<Range>| async move { self.read(&ranges).await.map_err(Failure::of_read) };
         let mut rest = heads().limit(LOGS_PER_READ);
-        let mut lacking = 0;
+        let mut incomplete = 0;
         loop {
             let heads = self.read(std::slice::from_ref(&rest)).await?.concat();
-            let Some(last) = heads.last() else { return Ok(lacking) };
+            let Some(last) = heads.last() else { return Ok(incomplete) };
             rest.low = after(&last.key);
 
-            let mut ranges = Vec::new();
             for head in &heads {
-                ranges
-                    .extend([Key::default().raw(&head.key), last_event(head)?].each_ref().map(Range::single));
-            }
-            // A log whose head has changed since it was read is in use, and may have been deleted.
-            for (head, [now, event]) in heads.iter().zip(self.read(&ranges).await?.as_chunks().0) {
-                lacking +=
-                    usize::from(event.is_empty() && now.first().is_some_and(|now| now.value == head.value));
+                incomplete += usize::from(!is_whole(head, read).await?);
             }
         }
     }
@@ -190,7 +184,7 @@ impl Database {
         Ok(())
     }
 
-    /// Fails if a restore or a copy has not finished. With `all_rows`, it also looks for the last event of every log.
+    /// Fails if a restore or a copy has not finished. With `all_rows`, it also looks for every event and message.
     /// Changes nothing.
     #[cluster::boxed]
     pub async fn check_complete(&self, all_rows: bool) -> Result<(), OpenError> {
@@ -205,13 +199,13 @@ impl Database {
                 return Err(OpenError::UnfinishedCopy);
             }
             if all_rows {
-                lacking += inspection.count_logs_without_last_event().await?;
+                lacking += inspection.count_incomplete_logs().await?;
             }
         }
 
         if lacking > 0 {
             let why = format!(
-                "the table was restored only in part: {lacking} logs lack their last event. Restore it again"
+                "the table was restored only in part: {lacking} logs lack events or messages. Restore it again"
             );
             return Err(OpenError::Failed(why));
         }

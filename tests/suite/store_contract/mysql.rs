@@ -177,9 +177,7 @@ async fn a_table_that_is_damaged_newer_or_unchecked_is_refused() -> Result<()> {
     database.check_complete(true).await?;
 
     server.sql("DELETE FROM waggle_rows WHERE LEFT(k, 1) = X'40'").await?;
-    assert!(
-        database.check_complete(true).await.unwrap_err().to_string().contains("1 logs lack their last event")
-    );
+    assert!(database.check_complete(true).await.unwrap_err().to_string().contains("1 logs lack events"));
     for (change, error) in [
         ("ALTER TABLE waggle_rows ALTER CHECK waggle_rows_chk_1 NOT ENFORCED", "condition failed"),
         ("UPDATE waggle_rows SET v = X'02' WHERE k = X'ff'", "a newer Waggle"),

@@ -12,7 +12,7 @@ use actors_store::{KeyRecord, LogId, body_hash, key_hash};
 use proto::id::ChannelId;
 use proto::v1::{Event, LogRow};
 
-fn is_derived(log: &LogId) -> bool {
+pub(super) fn is_derived(log: &LogId) -> bool {
     matches!(log.channel, ChannelId::User(_))
 }
 
