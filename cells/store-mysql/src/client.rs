@@ -26,7 +26,7 @@ const ANY_HOST: &str = "NotValidForName";
 /// The server's defaults could hide rows, keep a transaction open, or change what a statement means. A statement whose
 /// client has given up waits for its lock until the limit.
 const FOR_MYSQL: &str = "SET autocommit = 1, sql_select_limit = 18446744073709551615, innodb_lock_wait_timeout = 5, \
-                         sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION'";
+                         completion_type = 'NO_CHAIN', sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION'";
 /// Vitess would commit a transaction across shards one shard after another.
 const FOR_VITESS: &str = "SET autocommit = 1, transaction_mode = 'single', workload = 'oltp'";
 

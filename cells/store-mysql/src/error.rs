@@ -84,7 +84,8 @@ fn describe(error: &Error) -> String {
             let end = QUOTE_STARTS.iter().filter_map(|start| error.message.find(start)).min();
             error.message[..end.unwrap_or(error.message.len())].chars().take(MESSAGE_CHARS_MAX).collect()
         }
-        error if error.to_string().contains("close_notify") => {
+        // MySQL sends an unrequested packet before it closes an idle connection.
+        error if ["close_notify", "out of sync"].iter().any(|words| error.to_string().contains(words)) => {
             "the server has closed the connection".to_owned()
         }
         error => innermost(error),
@@ -115,7 +116,10 @@ fn remedy(code: u16, text: &str) -> Option<&'static str> {
         3159 => "Remove ssl-mode=DISABLED from mysql.url",
         0 if text.contains("certificate") => {
             "Add ssl-ca=FILE with the server's authority to mysql.url. For VERIFY_IDENTITY, the certificate must have \
-             the host among its alternative names"
+             the host among its alternative names; VERIFY_CA needs none"
+        }
+        0 if text.contains("authentication plugin") => {
+            "Create the user with caching_sha2_password or mysql_native_password"
         }
         0 if text.contains("SSL") => "Turn on TLS on the server, or change ssl-mode in mysql.url",
         _ => return None,

@@ -16,6 +16,11 @@ const NAME_BYTES_MAX: usize = 58;
 /// Returns whether a text is meant to name a MySQL database, even if its scheme is that of another client.
 pub fn is_url(text: &str) -> bool {
     let text = text.trim().to_ascii_lowercase();
+    // This is the form of Go's driver, which has no scheme.
+    if text.contains("@tcp(") {
+        return true;
+    }
+
     let scheme =
         text.split_once("://").or_else(|| text.split_once(':').filter(|(start, _)| SCHEMES.contains(start)));
     scheme.is_some_and(|(scheme, _)| ["mysql", "mariadb", "vitess"].iter().any(|name| scheme.contains(name)))
@@ -195,6 +200,7 @@ mod tests {
             "mysql://waggle:secret@one,two/chat",
             "mysql://waggle:secret@db/ch`at",
             "jdbc:mysql://db/chat?user=waggle&password=secret",
+            "waggle:secret@tcp(db:3306)/chat",
         ];
         for url in urls {
             let error = Address::parse(url).err().expect(url);
