@@ -113,8 +113,16 @@ impl Node {
     pub(super) async fn restore_warning(&self) -> Option<String> {
         let rollback =
             self.rollback().filter(|rollback| rollback.is_rehearsal || self.is_recent(*rollback))?;
-        let is_confirmed = self.context.host.timeout(READ_TIMEOUT, self.is_confirmed(rollback)).await;
-        (is_confirmed != Ok(Ok(true))).then(|| describe(rollback))
+        match self.context.host.timeout(READ_TIMEOUT, self.is_confirmed(rollback)).await {
+            Ok(Ok(true)) => None,
+            Ok(Ok(false)) => Some(describe(rollback)),
+            _ if rollback.is_rehearsal => Some(describe(rollback)),
+            // During an outage, the whole warning would read like a new loss.
+            _ => Some(format!(
+                "cannot read whether the earlier restore or loss of {} was confirmed; check again once the store responds",
+                format_minute(rollback.at_us)
+            )),
+        }
     }
 }
 
