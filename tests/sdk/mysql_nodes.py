@@ -22,6 +22,7 @@ class Connections(PostgresTest):
         self.assert_refused(database.url.replace(database.name, "other"), "Run GRANT")
         self.assert_refused(f"{database.url}?useSSL=true", "its only parameters are")
         self.assert_refused(f"jdbc:{database.url}", "write it as mysql://")
+        self.assert_refused(f"waggle:{PASSWORD}@tcp(127.0.0.1:{database.port})/waggle", "write it as mysql://")
         self.assert_refused(f"{database.url}?ssl-ca={__file__}", "is not a PEM file")
         database.sql("CREATE TABLE waggle_rows (id INT)")
         self.assert_refused(database.url, "another program's")
@@ -60,12 +61,31 @@ class Connections(PostgresTest):
         wait_for(lambda: "sync_binlog" in self.waggle(*health, fails=None), "the health check")
         self.waggle(*health, fails=True)
 
-    def test_the_log_names_a_password_that_no_longer_works(self) -> None:
+    def test_an_idle_node_names_the_cause_of_an_outage_and_no_confirmed_loss(self) -> None:
         server = Server(self)
+        server.sql("SET GLOBAL completion_type = 'CHAIN'")
         node = self.chat("--store", server.url)
+        node.stop()
+        self.waggle("admin", "store", "mark-restored", server.url)
+        node.start("--store", server.url)
+        cluster = "cluster", "--node", str(node.root / "data")
+        self.waggle(*cluster, "confirm-restore")
+        self.assertNotIn("the primary has changed", node.log())
+
+        def health() -> str:
+            return self.waggle(*cluster, "health", fails=None)
+
+        server.sql("SET GLOBAL read_only = 1")
+        wait_for(lambda: "The server is read-only" in health(), "the health check")
+        self.waggle(*cluster, "health", fails=True)
+        server.sql("SET GLOBAL read_only = 0")
+        wait_for(lambda: "the cluster is healthy" in health(), "the recovery")
+
         server.sql("ALTER USER waggle IDENTIFIED BY 'other'")
         server.restart()
-        wait_for(lambda: "Access denied" in node.log(), "the cause in the log")
+        wait_for(lambda: "Access denied" in health(), "the cause in the health check")
+        self.assertIn("Access denied", node.log())
+        self.assertNotIn("went back in time", health())
 
     def test_an_administrator_can_create_the_table_for_a_user_who_may_not(self) -> None:
         database = new_database()
@@ -93,6 +113,7 @@ class Data(CopyTest, WentBackTest):
         self.assertTrue(holds(database, "aardvark"))
         node.client.chat_delete(channel=node.channel, ts=stamp)
         self.assertFalse(holds(database, "aardvark"))
+        self.check(database.url, "--all-rows")
 
         node.stop()
         self.assertIn("is not empty", self.copy(data, database.url, fails=True))
@@ -112,6 +133,50 @@ class Data(CopyTest, WentBackTest):
         self.assertIn("the database went back in time", node.log())
         node.start("--store", database.url)
         self.assert_continues(node, lost_seq)
+
+    def test_the_check_finds_rows_that_a_dump_has_lost(self) -> None:
+        database = new_database()
+        node = self.chat("--store", database.url)
+        for word in ("first", "zebra", "last"):
+            parent = node.post(word)
+            node.client.chat_postMessage(channel=node.channel, thread_ts=parent, text=word.upper())
+        node.stop()
+        self.check(database.url, "--all-rows")
+
+        # The first byte of a key is the kind of its row: an event, a message or a reply.
+        dump = database.dump()
+        for kind, word in ((64, "zebra"), (80, "zebra"), (81, "ZEBRA")):
+            database.sql(dump)
+            database.sql(f"DELETE FROM waggle_rows WHERE ASCII(k) = {kind} AND LOCATE('{word}', v)")
+            self.assertIn("1 logs lack events or messages", self.check(database.url, "--all-rows", fails=True))
+
+    def test_the_check_accepts_what_retention_has_removed(self) -> None:
+        database = new_database()
+        node = self.chat("--store", database.url, "--set=actors.retention_interval_ms=200")
+        node.client.chat_postMessage(channel=node.channel, thread_ts=node.post("old"), text="old reply")
+        node.admin("workspace", "retention", "1s", "--workspace", "demo")
+        wait_for(lambda: not holds(database, "old reply"), "the rows to go")
+        node.admin("workspace", "retention", "forever", "--workspace", "demo")
+        node.post("new")
+        self.check(database.url, "--all-rows")
+
+    def test_a_node_refuses_its_database_once_that_is_empty(self) -> None:
+        database = new_database()
+        node = self.chat("--store", database.url)
+        node.post("lost")
+        node.stop()
+        database.sql("DROP TABLE waggle_rows")
+
+        data = node.root / "data"
+        refusal = self.waggle("serve", f"--data={data}", "--listen=127.0.0.1:0", "--store", database.url, fails=True)
+        self.assertIn("is empty, although this node has written to it", refusal)
+        other = self.chat()
+        self.move(other, str(other.root / "data"), database.url)
+
+        other.stop()
+        database.sql("DROP TABLE waggle_rows")
+        (data / "last-writes.json").unlink()
+        node.start("--store", database.url)
 
 
 class ThroughPostgres(CopyTest):

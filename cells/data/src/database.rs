@@ -195,6 +195,14 @@ impl OpenDatabase {
         })
     }
 
+    /// Returns why MySQL refuses this process's commits, which it tries even while nobody posts.
+    pub fn write_failures(&self) -> Vec<String> {
+        match &self.0 {
+            Kind::Cassandra { .. } | Kind::Postgres(_) => Vec::new(),
+            Kind::MySql(store) => store.session().failures(),
+        }
+    }
+
     /// Returns what PostgreSQL's servers show of their settings and roles, or `None` for other engines.
     pub async fn report(&self) -> Result<Option<postgres::Report>, StoreError> {
         match &self.0 {

@@ -8,7 +8,7 @@ use actors_store::identity::StoreIdentity;
 use actors_store::rollback::Rollback;
 use actors_store::{Store, StoreError};
 use cells_config::{DatabaseConfig, Settings};
-use cells_data::database::OpenDatabase;
+use cells_data::database::{Findings, OpenDatabase};
 use cells_data::store_identity;
 use cells_machine::data_directory::DirectoryError;
 use cells_machine::database_marker::DatabaseMarker;
@@ -42,12 +42,16 @@ pub(super) async fn connect(host: &Host, config: &Settings) -> Result<Option<Ope
 
     // This follows the connection, so that a mistyped URL leaves no marker.
     let url = shown_url(&database);
-    if let Some(last) = DatabaseMarker::read(&config.node.data).filter(|last| last.url() != url) {
-        tracing::warn!(
+    match DatabaseMarker::read(&config.node.data) {
+        Some(last) if last.url() == url => {
+            LastWrites::in_directory(&config.node.data).require_data(&*opened.engine(), &url).await?;
+        }
+        Some(last) => tracing::warn!(
             last = last.url(),
             now = url,
             "this node last used another database URL; if it names another schema by mistake, the data is not there"
-        );
+        ),
+        None => {}
     }
     if let Err(error) = DatabaseMarker::write(&config.node.data, &url) {
         tracing::warn!(%error, "cannot note the database in the data directory; never start this node without its URL");
@@ -82,22 +86,26 @@ pub(super) async fn watch(node: &Node, database: Option<&OpenDatabase>, config: 
     last_writes(config).into_iter().for_each(|last_writes| last_writes.keep_saving(node.clone()));
     let host = node.context.host.clone();
     let node = node.clone();
-    read_settings(&node, &database).await;
+    let mut findings = Findings::default();
+    read_settings(&node, &database, &mut findings).await;
     host.spawn("database settings", async move {
         loop {
             node.context.host.tick(SETTINGS_INTERVAL).await;
-            read_settings(&node, &database).await;
+            read_settings(&node, &database, &mut findings).await;
         }
     });
 }
 
-async fn read_settings(node: &Node, database: &OpenDatabase) {
+/// Updates the `last` findings if the database responds, and passes them to the node's health.
+async fn read_settings(node: &Node, database: &OpenDatabase, last: &mut Findings) {
     // Readiness reports a database that does not respond.
     if let Ok(findings) = database.findings().await {
         metrics::gauge!("waggle_store_unsafe_settings").set(findings.issues.len() as f64);
-        node.set_store_warnings(findings.warnings);
-        node.set_store_issues(findings.issues);
+        *last = findings;
     }
+
+    node.set_store_warnings(last.warnings.clone());
+    node.set_store_issues([last.issues.clone(), database.write_failures()].concat());
 }
 
 /// Returns the engine that this process uses directly, or `None` if it reaches the store through another node.

@@ -10,6 +10,7 @@ use actors_admin::store_identity::record_rollback;
 use actors_store::identity::StoreIdentity;
 use actors_store::rollback::{Cause, Rollback};
 use actors_store::{LogId, Store, StoreError};
+use cells_store_cassandra::OpenError;
 use cluster::host::Host;
 use proto::id::{ChannelId, WorkspaceId};
 use proto::ts::Micros;
@@ -69,11 +70,29 @@ impl LastWrites {
         Self(data.join(FILE))
     }
 
+    fn read(&self) -> Option<Saved> {
+        // The file is not synced, so a power failure may damage it.
+        serde_json::from_slice(&fs::read(&self.0).ok()?).ok()
+    }
+
+    /// Fails if the database at `url`, to which this node has written, is empty. A node would create a new installation
+    /// there, and the restore would then be refused.
+    pub(super) async fn require_data(&self, store: &dyn Store, url: &str) -> Result<(), OpenError> {
+        let had_identity = self.read().is_some_and(|saved| saved.identity_since_us.is_some());
+        // A store that cannot be read fails the next step of the start.
+        if had_identity && StoreIdentity::read(store).await == Ok(None) {
+            return Err(OpenError::Setting(format!(
+                "the database {url} is empty, although this node has written to it. Restore a backup into it, or \
+                 delete {} to start a new installation",
+                self.0.display()
+            )));
+        }
+        Ok(())
+    }
+
     /// Records a rollback if the store lacks a write of this node's last run, and no other node has recorded one since.
     pub(super) async fn check(&self, host: &Host, store: Arc<dyn Store>) -> Result<(), StoreError> {
-        // The file is not synced, so a power failure may damage it.
-        let saved = fs::read(&self.0).ok().and_then(|bytes| serde_json::from_slice::<Saved>(&bytes).ok());
-        let Some(Saved { rollback: known, identity_since_us, writes }) = saved else { return Ok(()) };
+        let Some(Saved { rollback: known, identity_since_us, writes }) = self.read() else { return Ok(()) };
         // An older identity without another rollback means the source of a copy. Other nodes may be running on it, and
         // this node may be about to be refused.
         if StoreIdentity::read(&*store).await?.map(|identity| identity.since_us) < identity_since_us

@@ -77,6 +77,14 @@ impl Session {
         Some(self.0.process.store.lock().went_back_s).filter(|at| *at > 0)
     }
 
+    /// Describes each shard on which this process has failed to commit for longer than a planned change takes.
+    pub fn failures(&self) -> Vec<String> {
+        let now = self.host().monotonic();
+        let has_failed =
+            |shard: &&Arc<ShardSession>| shard.failing_since().is_some_and(|since| now >= since + PATIENCE);
+        self.map().iter().filter(has_failed).map(|shard| shard.describe_failure()).collect()
+    }
+
     /// Returns the number of other processes that use the store. It waits to see which of them still commit.
     #[cluster::boxed]
     pub async fn other_users(&self) -> Result<usize, StoreError> {

@@ -106,6 +106,8 @@ pub(super) struct Status {
     pub attachments: u64,
     /// The time of the first failure since the last commit.
     pub failing_since: Option<Duration>,
+    /// The cause of the last failure.
+    pub last_failure: String,
     /// Whether other shards have taken this one's places.
     pub is_retired: bool,
 }
@@ -245,12 +247,19 @@ impl ShardSession {
         let label =
             if shard.name.is_empty() { "the database".to_owned() } else { format!("shard {}", shard.name) };
         let server = Err(format!("{label} is new to this process"));
+        let status = Status {
+            server,
+            attachments: 0,
+            failing_since: None,
+            last_failure: String::new(),
+            is_retired: false,
+        };
         Writer::new(Arc::new(Shared {
             process: process.clone(),
             shard: shard.clone(),
             label,
             link,
-            status: Mutex::new(Status { server, attachments: 0, failing_since: None, is_retired: false }),
+            status: Mutex::new(status),
             running: Arc::new(Semaphore::new(process.connections_max - 1)),
         }))
     }
@@ -277,6 +286,11 @@ impl ShardSession {
     pub fn failing_since(&self) -> Option<Duration> {
         let status = self.shared.status.lock();
         status.failing_since.filter(|_| !status.is_retired)
+    }
+
+    /// Describes the writer's last failure.
+    pub fn describe_failure(&self) -> String {
+        format!("{} takes no writes: {}", self.shared.label, self.shared.status.lock().last_failure)
     }
 
     /// Stops the writer, and keeps the shard from counting as unreachable.

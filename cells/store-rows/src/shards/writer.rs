@@ -122,6 +122,9 @@ impl Writer {
             _ => {}
         }
 
+        if let Some(failure) = failure {
+            status.last_failure.clone_from(&failure.text);
+        }
         let is_unreachable = failure.is_some() && !status.is_retired;
         metrics::gauge!("waggle_mysql_shard_unreachable", "shard" => self.shared.shard.name.clone())
             .set(f64::from(is_unreachable));
