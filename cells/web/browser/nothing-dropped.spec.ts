@@ -59,6 +59,8 @@ test("a reply with a file also goes to the channel, even after an edit", async (
   const ts = await server.post(bob, channel, "which one?");
   const page = await visit(`${path}/thread/${ts.replace(".", "")}`, { as: ada, through: link.url });
   await page.getByLabel("Also send to channel").check();
+  await page.reload();
+  await expect(page.getByLabel("Also send to channel")).toBeChecked();
   link.cut();
   const file = { name: "this.txt", mimeType: "text/plain", buffer: Buffer.from("green") };
   await page.locator(".thread input[type=file]").setInputFiles(file);
@@ -102,6 +104,39 @@ test("keys that are typed during a slow command are kept, and a failed command i
   } finally {
     app.close();
   }
+});
+
+test("keys that are typed while a first direct conversation opens reach its box", async ({ server, visit }) => {
+  const { ada, bob, path } = await team(server);
+  const page = await visit(path, { as: ada });
+  await expect(composer(page)).toBeFocused();
+  let release = () => {};
+  const isTyped = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  await page.route("**/api/conversations.info", (route) => isTyped.then(() => route.continue()));
+
+  await page.keyboard.press("Control+k");
+  await page.keyboard.type(`@${bob.name}`);
+  await expect(page.getByRole("option").first()).toContainText(bob.name);
+  const requested = page.waitForRequest("**/api/conversations.info");
+  await page.keyboard.press("Enter");
+  await requested;
+  await page.keyboard.type("hello");
+  release();
+  await expect(page.getByRole("textbox", { name: "Message Bob" })).toHaveText("hello");
+});
+
+test("an empty file is refused at once, also offline", async ({ server, visit, link }) => {
+  const { ada, path } = await team(server);
+  const page = await visit(path, { as: ada, through: link.url });
+  await expect(composer(page)).toBeFocused();
+  link.cut();
+  await untilOffline(page);
+
+  const file = { name: "empty.txt", mimeType: "text/plain", buffer: Buffer.from("") };
+  await page.locator(".composer input[type=file]").setInputFiles(file);
+  await expect(page.getByText("The file is empty.")).toBeVisible();
 });
 
 test("a cancelled post whose answer was lost is deleted by the next page", async ({ server, visit, link }) => {

@@ -91,6 +91,20 @@ test("shortcuts work on a Russian layout, and wide or narrow letters find names"
   await expect(page).toHaveURL(/search/);
 });
 
+test("the slash of a German keyboard opens the shortcuts, and formats nothing", async ({ server, visit }) => {
+  const { ada, path } = await team(server);
+  const page = await visit(path, { as: ada });
+  await expect(composer(page).locator("p")).toBeVisible();
+  await composer(page).fill("Entwurf");
+
+  const devtools = await page.context().newCDPSession(page);
+  const controlAndShift = 10;
+  const slash = { key: "/", code: "Digit7", windowsVirtualKeyCode: 55, modifiers: controlAndShift };
+  await devtools.send("Input.dispatchKeyEvent", { type: "rawKeyDown", ...slash });
+  await expect(dialog(page)).toBeVisible();
+  await expect(page.locator(".composer .message-input > p")).toHaveText("Entwurf");
+});
+
 test("emoji, dates, reminders and errors follow a German browser", async ({ server, visit }) => {
   const { ada, bob, channel, path } = await team(server);
   await setRole(server, ada, "admin");

@@ -62,6 +62,18 @@ test("a poll keeps its order live, after a reload, and when a reaction returns",
   await expect.poll(shown).toBe(":one::two::three::four:");
 });
 
+test("a reaction joins the same emoji under another name", async ({ server, visit }) => {
+  const { ada, bob, channel, path } = await team(server);
+  const timestamp = await server.post(bob, channel, "vote");
+  await server.api(bob, "reactions.add", { channel, timestamp, name: "thumbsup" });
+  const page = await visit(path, { as: ada });
+  await expect(message(page, "vote").locator(".reactions")).toContainText("👍");
+
+  await message(page, "vote").hover();
+  await page.getByRole("button", { name: "React with +1" }).click();
+  await expect(message(page, "vote").locator(".reactions")).toHaveText(/^👍\s*2$/);
+});
+
 test("a click on a message under Activity, Threads or Later opens it", async ({ server, visit }) => {
   const { ada, bob, channel } = await team(server);
   const timestamp = await server.post(ada, channel, "the question");

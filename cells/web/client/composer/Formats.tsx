@@ -43,6 +43,8 @@ export const prefersMarkup = computed(() => String(prefs.value?.composer_markup)
 export function formatOfKey(event: KeyboardEvent): Format | undefined {
   // Windows reports AltGr as Ctrl and Alt.
   if (!(IS_APPLE ? event.metaKey : event.ctrlKey) || event.getModifierState("AltGraph")) return undefined;
+  // On many layouts the slash is Shift+7, and it opens the list of shortcuts.
+  if (event.key === "/") return undefined;
   // Shifted digits and the letters of other scripts are recognised by their position.
   const key = /^[a-z]$/i.test(event.key) ? event.key.toUpperCase() : event.code.replace(/^(Key|Digit)/, "");
   const pressed = `${event.altKey ? "Alt+" : ""}${event.shiftKey ? "Shift+" : ""}${key}`;

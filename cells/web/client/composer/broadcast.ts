@@ -1,12 +1,20 @@
-// The drafts of replies for which "Also send to channel" is ticked.
+// The drafts of replies for which "Also send to channel" is ticked. Like the drafts, they outlast a reload.
 
 import { signal } from "@preact/signals";
+import { load, save } from "../state/storage";
 
-const ticked = signal<string[]>([]);
+const NAME = "broadcasts";
+const REMEMBERED_MAX = 50;
 
-export const isBroadcast = (draft: string): boolean => ticked.value.includes(draft);
+const changed = signal<string[] | undefined>(undefined);
+const ticked = (): string[] => changed.value ?? load<string[]>(NAME) ?? [];
+
+export const isBroadcast = (draft: string): boolean => ticked().includes(draft);
 
 export function setBroadcast(draft: string, isTicked: boolean): void {
-  const others = ticked.peek().filter((other) => other !== draft);
-  ticked.value = isTicked ? [...others, draft] : others;
+  if (isTicked === isBroadcast(draft)) return;
+
+  const others = ticked().filter((other) => other !== draft);
+  changed.value = isTicked ? [...others, draft].slice(-REMEMBERED_MAX) : others;
+  save(NAME, changed.value);
 }

@@ -20,7 +20,7 @@ import { useState } from "preact/hooks";
 import { inboxItems } from "../inbox/menu";
 import { shortcuts } from "../state/apps";
 import { ensureConversation } from "../state/conversations";
-import { withSkinTone } from "../state/emoji";
+import { findEmoji, withSkinTone } from "../state/emoji";
 import { api, myId } from "../state/http";
 import { type FileInfo, type Message, toTs } from "../state/message";
 import { sendChange } from "../state/pending";
@@ -50,7 +50,13 @@ const KNOWN_CHARS = new Map([
 /** The message that is being edited, and the list in which it is. */
 export const editing = signal<{ timeline: Timeline; us: number } | undefined>(undefined);
 
-export function toggleReaction(channel: string, message: Message, name: string): void {
+export function toggleReaction(channel: string, message: Message, chosen: string): void {
+  // An app may have used another name of the same emoji, such as `thumbsup` for `+1`.
+  const names = message.reactions?.map(({ name }) => name) ?? [];
+  const char = findEmoji(chosen)?.char;
+  const alias = char && !names.includes(chosen) && names.find((name) => findEmoji(name)?.char === char);
+  const name = alias || chosen;
+
   const isMine = message.reactions?.some((reaction) => reaction.name === name && reaction.users.includes(myId()));
   if (!isMine) rememberEmoji(name);
   void sendChange({ kind: isMine ? "unreact" : "react", channel, targetUs: message.us, name });

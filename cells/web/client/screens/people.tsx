@@ -7,7 +7,7 @@ import { Avatar } from "../messages/Avatar";
 import { Paged } from "../navigation/Paged";
 import { LocalTime, PauseText, StatusText } from "../navigation/UserStatus";
 import { client, notice } from "../state/connection";
-import { conversations } from "../state/conversations";
+import { conversations, ensureConversation, refreshConversation } from "../state/conversations";
 import { myId, RequestError } from "../state/http";
 import { watchIntent } from "../state/intent";
 import { may } from "../state/rights";
@@ -47,7 +47,12 @@ export async function directChannel(users: string[]): Promise<string> {
   const known = conversations().find(({ info, others }) => info?.is_im && users.join() === others.join());
   if (known) return known.id;
   requireConnection();
-  return (await client().send("open", { users })).channel;
+  const { channel } = await client().send("open", { users });
+
+  // Without its membership and details, the conversation would open without a box for the next keys.
+  ensureConversation(channel).isMember = true;
+  await refreshConversation(channel).catch(() => {});
+  return channel;
 }
 
 export async function openDirect(users: string[]): Promise<void> {

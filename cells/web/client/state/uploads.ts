@@ -112,7 +112,8 @@ export function uploaded(upload: Upload): Promise<string> {
   const exclusively = async (): Promise<string> =>
     navigator.locks ? navigator.locks.request(PREFIX + upload.id, () => transfer(upload)) : transfer(upload);
   upload.failure.value = "";
-  upload.transfer ??= whenOnline(exclusively, upload.abort.signal)
+  // The server would refuse an empty file, but only once there is a connection.
+  upload.transfer ??= (upload.size === 0 ? Promise.reject() : whenOnline(exclusively, upload.abort.signal))
     .catch((error) => {
       upload.failure.value = upload.size === 0 ? t("The file is empty.") : explain(error);
       throw failedUpload();

@@ -22,7 +22,8 @@ export function ranked<Entry>(
     text
       .normalize("NFKD")
       .replace(/[\u0300-\u036f]/g, "")
-      .toLowerCase();
+      .toLowerCase()
+      .replaceAll("ß", "ss");
   const needle = fold(query.trim());
   // A space, dash, dot or underscore inside the query stands for any of them, so "proj 12" finds `proj-12`.
   const spaced = (text: string) => text.replace(/[\s._-]+/g, " ");
