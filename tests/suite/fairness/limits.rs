@@ -67,6 +67,29 @@ async fn the_client_gets_every_post_through_a_limit_once() -> Result<()> {
 }
 
 #[tokio::test]
+async fn a_limit_does_not_keep_anyone_from_ending_access() -> Result<()> {
+    let node = Node::acme(&[("WAGGLE_ACTORS__WORKSPACE_DELAY_MS", "0")]).await?;
+    let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await?;
+    node.admin(&["user", "role", "--workspace", WORKSPACE, "ann", "owner"]).await?;
+    let scope =
+        ["token", "create", "--workspace", WORKSPACE, "--user", "ann", "--scope", "admin.users:write"];
+    let administration = node.admin_json(&scope.join(" ")).await?;
+    let administration = administration["token"].as_str().context("a token")?;
+    // One post then uses up the limit of two minutes.
+    limit(&node, "--bytes 1").await?;
+    wait_for_refusals(&node, &bob, &channel).await?;
+
+    node.ok("conversations.kick", &ann.token, json!({ "channel": channel, "user": bob.id })).await?;
+    let team = node.ok("auth.test", &ann.token, json!({})).await?["team_id"].take();
+    node.ok("admin.users.remove", administration, json!({ "team_id": team, "user_id": bob.id })).await?;
+    node.ok("auth.revoke", &ann.token, json!({})).await?;
+    for token in [&ann.token, &bob.token] {
+        assert!(node.ok("auth.test", token, json!({})).await.is_err());
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_bad_rate_changes_no_limit() -> Result<()> {
     let node = Node::acme(&[]).await?;
     limit(&node, "--messages 50").await?;

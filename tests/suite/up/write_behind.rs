@@ -168,3 +168,20 @@ async fn a_gateway_stays_ready_until_its_journal_is_full() -> Result<()> {
     }
     until_unready(&sender.url, "store_unreachable").await.map(drop)
 }
+
+#[tokio::test]
+async fn posts_above_a_limit_are_refused_instead_of_accepted() -> Result<()> {
+    // Without a delay, the limit refuses at once. Only that could then make the gateway accept a post.
+    let settings =
+        [("WAGGLE_ACTORS__WORKSPACE_DELAY_MS", "0"), ("WAGGLE_ACTORS__WRITE_BEHIND_AFTER_MS", "60000")];
+    let mut sender = Sender::start(1, &settings).await?;
+    sender.cluster.admin(&["workspace", "limit", "--workspace", WORKSPACE, "--bytes", "100"]).await?;
+
+    let mut reply = json!({ "ack": {} });
+    while reply["ack"].is_object() {
+        reply = sender.post(&"x".repeat(1000)).await?;
+    }
+    assert_eq!(reply["refused"]["code"], "ratelimited", "{reply}");
+    assert_eq!(metrics::read(&sender.url, FILL_RATIO, &[]).await?, 0.0);
+    Ok(())
+}

@@ -70,8 +70,8 @@ struct Lane {
     delayed: VecDeque<(Duration, Submission)>,
     /// Whether a task is releasing commands. New ones must then queue, even behind an empty queue.
     is_releasing: bool,
-    /// The time at which a delayed command was last released.
-    released_at: Option<Duration>,
+    /// The time at which a command was last refused, delayed or released.
+    limited_at: Option<Duration>,
     backlog: Backlog,
     /// The member counts of conversations, as of their last append.
     audiences: FastCache<ChannelId, u64>,
@@ -88,7 +88,7 @@ impl Lane {
             buckets,
             delayed: VecDeque::new(),
             is_releasing: false,
-            released_at: None,
+            limited_at: None,
             backlog: Backlog::default(),
             audiences: FastCache::new(AUDIENCES_MAX),
             overrides_us: 0,
@@ -187,6 +187,7 @@ impl WorkspaceLimiter {
         let wait = lane.buckets.wait(now, waiting.any_within(workspace, now, WAITING_FOR));
         if wait > self.delay_max || lane.delayed.len() >= DELAYED_MAX {
             metrics::counter!("waggle_workspace_refused_total").increment(1);
+            lane.limited_at = Some(now);
             let retry_after_ms = wait.min(RETRY_MAX).as_millis() as u32 + 1;
             return (Verdict::Refused(submission.reply, Refusal::Busy { retry_after_ms }), must_refresh);
         }
@@ -199,6 +200,7 @@ impl WorkspaceLimiter {
         }
 
         metrics::counter!("waggle_workspace_delayed_total").increment(1);
+        lane.limited_at = Some(now);
         lane.delayed.push_back((now + wait, submission));
         self.peak.record(lane.delayed.len());
         (Verdict::Delayed { is_first: !std::mem::replace(&mut lane.is_releasing, true) }, must_refresh)
@@ -220,14 +222,14 @@ impl WorkspaceLimiter {
             lane.delayed = VecDeque::new();
             return Release::Done;
         };
-        lane.released_at = Some(now);
+        lane.limited_at = Some(now);
         Release::Run(submission, lane.backlog.clone())
     }
 
-    /// Returns whether a limit has delayed one of the workspace's commands just now.
+    /// Returns whether a limit has held back one of the workspace's commands just now.
     pub fn is_throttled(&self, workspace: &WorkspaceId, now: Duration) -> bool {
-        let released_at = self.state().lanes.get(workspace).and_then(|lane| lane.released_at);
-        released_at.is_some_and(|at| now.saturating_sub(at) < WAITING_FOR)
+        let limited_at = self.state().lanes.get(workspace).and_then(|lane| lane.limited_at);
+        limited_at.is_some_and(|at| now.saturating_sub(at) < WAITING_FOR)
     }
 
     /// Records that another node's reply has called a workspace throttled.

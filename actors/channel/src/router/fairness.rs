@@ -17,11 +17,16 @@ const RELEASE_INTERVAL_MAX: Duration = Duration::from_millis(100);
 const RELEASE_INTERVAL_MIN: Duration = Duration::from_millis(2);
 
 /// Returns whether rate limits and shedding apply to a command. They never apply to imports, nor to the system's own
-/// commands, such as revocations and membership follow-ups. Mentions count, because one post can cause fifty.
+/// commands, such as membership follow-ups. Mentions count, because one post can cause fifty.
 fn is_limited(command: &Command) -> bool {
     match &*command.verb {
         Operation::Import { .. } => false,
         Operation::NoteMention { .. } => true,
+        // A flood must not keep its sender's access. No socket can send these, and the Web API limits each caller.
+        Operation::RevokeToken { .. } | Operation::Kick { .. } => false,
+        Operation::ChangeUser { user, .. } => command.sender.as_ref() == Some(user),
+        // This is the last step of a file's deletion.
+        Operation::Drop { kind: ItemKind::File, .. } => false,
         _ => command.sender.is_some(),
     }
 }
@@ -37,7 +42,7 @@ impl Router {
         &self.0.fairness.overload
     }
 
-    /// Returns whether a rate limit or a change of home has delayed one of the workspace's commands just now.
+    /// Returns whether a rate limit or a change of home has held back one of the workspace's commands just now.
     pub fn is_throttled(&self, workspace: &WorkspaceId) -> bool {
         self.fairness().limiter.is_throttled(workspace, self.host().monotonic())
             || self.known_standing(workspace).is_some_and(|standing| !standing.is_served())

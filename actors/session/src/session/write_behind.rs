@@ -69,6 +69,8 @@ impl Session {
         let is_overdue = *refusal == OVERDUE;
         if (is_overdue || refusal.retry_after_ms() > 0)
             && self.is_write_behind()
+            // The journal is for all workspaces, and must not take what one of them sends above its limit.
+            && !self.context().router.is_throttled_anywhere(&self.login.workspace)
             && let Some(log) = self.pending.get_mut(number).map(|pending| pending.log.clone())
         {
             // Only a prefix of the log's commands may move, or posts would overtake a command that stays.
