@@ -143,9 +143,9 @@ class Data(CopyTest, WentBackTest):
         node.stop()
         self.check(database.url, "--all-rows")
 
-        # The first byte of a key is the kind of its row: an event, a message or a reply.
+        # The first byte of a key is the kind of its row: an event, a message, a reply or its parent's time.
         dump = database.dump()
-        for kind, word in ((64, "zebra"), (80, "zebra"), (81, "ZEBRA")):
+        for kind, word in ((64, "zebra"), (80, "zebra"), (80, "first"), (80, ""), (81, "ZEBRA"), (82, "")):
             database.sql(dump)
             database.sql(f"DELETE FROM waggle_rows WHERE ASCII(k) = {kind} AND LOCATE('{word}', v)")
             self.assertIn("1 logs lack events or messages", self.check(database.url, "--all-rows", fails=True))

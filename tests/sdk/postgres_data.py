@@ -37,6 +37,7 @@ class Erasure(PostgresTest):
         node.start("--store", database.url)
         node.post("echidna")
         self.assertEqual(node.texts(), ["echidna"])
+        self.check(database.url, "--all-rows")
 
 
 class CopyTest(PostgresTest):

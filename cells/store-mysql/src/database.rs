@@ -7,7 +7,7 @@ use crate::schema::Schema;
 use crate::{Config, OpenError, Report};
 use actors_store::StoreError;
 use actors_store::keys::Key;
-use cells_store_rows::completeness::{heads, is_whole, unfinished_copy};
+use cells_store_rows::completeness::{count_incomplete_logs, unfinished_copy};
 use cells_store_rows::shards::{Cause, Failure, Link, Operation, Session, Shard, Verb};
 use cells_store_rows::{Entry, Filter, Range, RowStore, after};
 use cluster::host::Host;
@@ -18,8 +18,6 @@ use std::time::Duration;
 /// Vitess takes a moment to learn of a new table or vindex. Their creation is tried this often, at this interval.
 const CREATION_ATTEMPTS_MAX: u32 = 20;
 const CREATION_INTERVAL: Duration = Duration::from_millis(250);
-/// The number of logs that one read lists.
-const LOGS_PER_READ: usize = 1000;
 /// The first byte of the keys with which a transaction is tried. No stored row has it.
 const TRIAL_KIND: u8 = 0xfe;
 const IGNORES_CONDITIONS: &str = "the server has committed a transaction whose condition failed. Waggle needs MySQL \
@@ -72,17 +70,7 @@ impl Inspection<'_> {
 
     async fn count_incomplete_logs(&self) -> Result<usize, OpenError> {
         let read = |ranges: Vec<Range>| async move { self.read(&ranges).await.map_err(Failure::of_read) };
-        let mut rest = heads().limit(LOGS_PER_READ);
-        let mut incomplete = 0;
-        loop {
-            let heads = self.read(std::slice::from_ref(&rest)).await?.concat();
-            let Some(last) = heads.last() else { return Ok(incomplete) };
-            rest.low = after(&last.key);
-
-            for head in &heads {
-                incomplete += usize::from(!is_whole(head, read).await?);
-            }
-        }
+        Ok(count_incomplete_logs(read).await?)
     }
 }
 

@@ -4,23 +4,22 @@ use crate::OpenError;
 use crate::connection::{Parameters, only_row};
 use crate::error::Failure;
 use crate::pool::Pool;
-use actors_store::keys::Key;
-use cells_store_rows::Entry;
-use cells_store_rows::completeness::{heads, last_event, unfinished_copy};
+use cells_store_rows::completeness::{count_incomplete_logs, heads, unfinished_copy};
+use cells_store_rows::{Entry, Range};
 use tokio_postgres::types::Type;
-
-/// The number of logs that one statement checks.
-const LOGS_PER_READ: i64 = 1000;
 
 const TABLES: &str = "SELECT EXISTS (SELECT FROM {schema}.head WHERE key = $1),
     EXISTS (SELECT FROM {schema}.head WHERE key >= $2 AND key < $3 AND value <> ''),
     EXISTS (SELECT FROM {schema}.head), EXISTS (SELECT FROM {schema}.state), EXISTS (SELECT FROM {schema}.history),
     EXISTS (SELECT FROM {schema}.writer) OR went_back_s > 0 FROM {schema}.store";
-const HEADS: &str = "SELECT key, value FROM {schema}.head WHERE key > $1 AND key < $2 AND value <> ''
-    ORDER BY key LIMIT $3";
-/// A log whose head has changed since it was read is in use, and may have been deleted.
-const LOGS_WITHOUT_EVENT: &str = "SELECT count(*) FROM unnest($1, $2, $3) AS log (key, value, event)
-    JOIN {schema}.head USING (key, value) WHERE NOT EXISTS (SELECT FROM {schema}.history WHERE key = log.event)";
+/// Reads ranges of keys. The schema's function `read` answers only a process that is attached to the store.
+const RANGES: &str = "SELECT range.number, found.key, found.value
+    FROM unnest($1, $2, $3) WITH ORDINALITY AS range (low, high, rows_max, number), LATERAL (
+        (SELECT key, value FROM {schema}.head WHERE key >= low AND key < high AND value <> ''
+            ORDER BY key LIMIT rows_max)
+        UNION ALL (SELECT key, value FROM {schema}.state WHERE key >= low AND key < high ORDER BY key LIMIT rows_max)
+        UNION ALL (SELECT key, value FROM {schema}.history WHERE key >= low AND key < high ORDER BY key LIMIT rows_max)
+    ) AS found ORDER BY range.number, found.key";
 
 fn incomplete(what: impl std::fmt::Display) -> OpenError {
     OpenError::Failed(format!(
@@ -90,35 +89,28 @@ impl Tables {
     }
 }
 
-/// Fails if any log lacks its last event. That finds a partial restore even after nodes have written to it.
+/// Fails if any log lacks an event or a message. That finds a partial restore even after nodes have written to it.
 pub(crate) async fn check_logs(pool: &Pool) -> Result<(), OpenError> {
-    let mut after = heads().low;
-    let mut lacking = 0;
-    loop {
-        let heads = read_heads(pool, &after).await?;
-        let Some(last) = heads.last() else { break };
-        after.clone_from(&last.key);
-        let events: Result<Vec<_>, _> = heads.iter().map(last_event).collect();
-        let events = events.map_err(|error| OpenError::Failed(error.to_string()))?;
-        lacking += count_lacking(pool, &heads, &events).await?;
+    let read = |ranges: Vec<Range>| async move { read_ranges(pool, &ranges).await.map_err(Failure::of_read) };
+    match count_incomplete_logs(read).await {
+        Ok(0) => Ok(()),
+        Ok(count) => Err(incomplete(format!("{count} logs lack events or messages"))),
+        Err(error) => Err(OpenError::Failed(error.to_string())),
     }
-    if lacking > 0 { Err(incomplete(format!("{lacking} logs lack their last event"))) } else { Ok(()) }
 }
 
-async fn read_heads(pool: &Pool, after: &[u8]) -> Result<Vec<Entry>, Failure> {
-    let end = heads().high;
+async fn read_ranges(pool: &Pool, ranges: &[Range]) -> Result<Vec<Vec<Entry>>, Failure> {
+    let lows: Vec<&[u8]> = ranges.iter().map(|range| &*range.low).collect();
+    let highs: Vec<&[u8]> = ranges.iter().map(|range| &*range.high).collect();
+    let limits: Vec<i64> = ranges.iter().map(|range| range.limit.try_into().unwrap_or(i64::MAX)).collect();
     let parameters: Parameters<'_> =
-        &[(&after, Type::BYTEA), (&end, Type::BYTEA), (&LOGS_PER_READ, Type::INT8)];
-    let rows = pool.query(&HEADS.replace("{schema}", &pool.schema), parameters).await?;
-    rows.iter().map(|row| Ok(Entry::new(row.try_get(0)?, row.try_get(1)?))).collect()
-}
+        &[(&lows, Type::BYTEA_ARRAY), (&highs, Type::BYTEA_ARRAY), (&limits, Type::INT8_ARRAY)];
+    let rows = pool.query(&RANGES.replace("{schema}", &pool.schema), parameters).await?;
 
-async fn count_lacking(pool: &Pool, heads: &[Entry], events: &[Key]) -> Result<i64, Failure> {
-    let events: Vec<&[u8]> = events.iter().map(Key::bytes).collect();
-    let keys: Vec<&[u8]> = heads.iter().map(|head| &*head.key).collect();
-    let values: Vec<&[u8]> = heads.iter().map(|head| &*head.value).collect();
-    let parameters: Parameters<'_> =
-        &[(&keys, Type::BYTEA_ARRAY), (&values, Type::BYTEA_ARRAY), (&events, Type::BYTEA_ARRAY)];
-    let rows = pool.query(&LOGS_WITHOUT_EVENT.replace("{schema}", &pool.schema), parameters).await?;
-    Ok(only_row(rows)?.try_get(0)?)
+    let mut found = vec![Vec::new(); ranges.len()];
+    for row in rows {
+        let number: i64 = row.try_get(0)?;
+        found[number as usize - 1].push(Entry::new(row.try_get(1)?, row.try_get(2)?));
+    }
+    Ok(found)
 }

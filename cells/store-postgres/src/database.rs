@@ -56,8 +56,8 @@ impl Database {
         self.run_script(&format!("BEGIN; {script} ROLLBACK")).await
     }
 
-    /// Fails if a restore or a copy has left a table empty or has not finished. With `all_rows`, it also looks for the
-    /// last event of every log. Changes nothing.
+    /// Fails if a restore or a copy has left a table empty or has not finished. With `all_rows`, it also looks for
+    /// every event and message. Changes nothing.
     #[cluster::boxed]
     pub async fn check_complete(&self, all_rows: bool) -> Result<(), OpenError> {
         if self.schema_version().await? == 0 {

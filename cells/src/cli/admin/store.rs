@@ -31,8 +31,8 @@ pub(super) enum DatabaseCommand {
     /// Report the replication, durability settings and schema version of the database. Fails unless they are
     /// suitable for this build.
     Check {
-        /// Check the timestamps of all Cassandra rows, instead of 100,000 in each table. On PostgreSQL, look for
-        /// the last event of every log, and on MySQL for every event and message. Use it after a restore.
+        /// Check the timestamps of all Cassandra rows, instead of 100,000 in each table. On PostgreSQL and
+        /// MySQL, look for every event and its message. Use it after a restore.
         #[arg(long)]
         all_rows: bool,
         #[command(flatten)]

@@ -3,15 +3,16 @@
 use super::logs::{bucket_ranges, buckets, seqs};
 use super::rows::{HeadRecord, Kind, view_of};
 use super::{ATTEMPTS_MAX, keys};
-use crate::{Entry, Range};
+use crate::{Entry, Range, after};
 use actors_store::keys::Key;
 use actors_store::view_rows::View;
 use actors_store::{LogId, StoreError, audit_log};
 use proto::id::ChannelId;
-use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::{Event, LogRow};
 
+/// The number of logs that one read lists.
+const LOGS_PER_READ: usize = 1000;
 /// The number of events that one read checks.
 const EVENTS_PER_READ: u64 = 256;
 
@@ -25,125 +26,154 @@ pub fn heads() -> Range {
     Range::prefixed(&Kind::Head.all())
 }
 
-/// Returns the key of the event at which a log's head says that the log ends.
-pub fn last_event(head: &Entry) -> Result<Key, StoreError> {
-    let log = head.name(&Kind::Head.all(), |rest| rest.log())?;
-    Ok(Kind::Event.of(&log).u64(head.open::<HeadRecord>()?.head.tail))
-}
-
-/// Returns whether the log with this head has all events that retention has kept, and the key and the message of each.
-/// `read` returns the rows of some ranges, all from one moment. The log may be in use.
-pub async fn is_whole<Found: Future<Output = Result<Vec<Vec<Entry>>, StoreError>>>(
-    head: &Entry,
+/// Returns the number of logs that lack an event which retention has kept, or the key or the message of one.
+/// `read` returns the rows of some ranges in ascending order, all from one moment. The logs may be in use.
+pub async fn count_incomplete_logs<Found: Future<Output = Result<Vec<Vec<Entry>>, StoreError>>>(
     read: impl Fn(Vec<Range>) -> Found,
-) -> Result<bool, StoreError> {
-    let log = head.name(&Kind::Head.all(), |rest| rest.log())?;
-    let tail = head.open::<HeadRecord>()?.head.tail;
+) -> Result<usize, StoreError> {
+    let mut rest = heads().limit(LOGS_PER_READ);
+    let mut incomplete = 0;
+    loop {
+        let heads = read(vec![rest.clone()]).await?.concat();
+        let Some(last) = heads.last() else { return Ok(incomplete) };
+        rest.low = after(&last.key);
 
-    let mut next = 1;
-    let mut attempts = 0;
-    while next <= tail {
-        match check_page(&log, next, tail, &read).await? {
-            Page::Incomplete => return Ok(false),
-            Page::Changed if attempts < ATTEMPTS_MAX => attempts += 1,
-            Page::Changed => return Err(StoreError::Busy),
-            Page::WholeBefore(seq) => {
-                next = seq;
-                attempts = 0;
-            }
+        for head in &heads {
+            incomplete += usize::from(!LogCheck::new(head)?.is_whole(&read).await?);
         }
     }
-    Ok(true)
+}
+
+/// The check of one log, from its first event on.
+struct LogCheck {
+    log: LogId,
+    /// The last seq to check.
+    tail: u64,
+    lacks_message: bool,
+    /// Whether an event has closed the log. A deleted conversation loses its messages before its posts are redacted.
+    is_closed: bool,
 }
 
 /// The result of the check of some events.
 enum Page {
+    /// An event or its key is missing.
     Incomplete,
     /// An edit, a deletion or retention has changed them meanwhile.
     Changed,
     /// The check goes on at this seq.
-    WholeBefore(u64),
+    Next(u64),
+    /// The log was deleted or replaced meanwhile.
+    Gone,
 }
 
-async fn check_page<Found: Future<Output = Result<Vec<Vec<Entry>>, StoreError>>>(
-    log: &LogId,
-    first: u64,
-    tail: u64,
-    read: impl Fn(Vec<Range>) -> Found,
-) -> Result<Page, StoreError> {
-    let last = tail.min(first + EVENTS_PER_READ - 1);
-    let page = seqs(Kind::Event, log, first, last);
-    let [head_range, bucket_range] = bucket_ranges(log, usize::MAX);
-    let found = read(vec![head_range, bucket_range, page.clone()]).await?;
-    let [head, stored_buckets, stored] = &found[..] else { unreachable!("each range has one result") };
-
-    // A log that has become shorter was deleted or replaced.
-    let Some(head_row) = head.first() else { return Ok(Page::WholeBefore(u64::MAX)) };
-    if head_row.open::<HeadRecord>()?.head.tail < tail {
-        return Ok(Page::WholeBefore(u64::MAX));
-    }
-    let buckets = buckets(log, head, stored_buckets)?;
-    match buckets.iter().find(|(_, bucket)| !bucket.dropped) {
-        Some((_, oldest)) if oldest.first_seq > first => return Ok(Page::WholeBefore(oldest.first_seq)),
-        Some(_) if stored.iter().map(Entry::last_number).eq(first..=last) => {}
-        _ => return Ok(Page::Incomplete),
+impl LogCheck {
+    fn new(head: &Entry) -> Result<Self, StoreError> {
+        let log = head.name(&Kind::Head.all(), |rest| rest.log())?;
+        Ok(Self { log, tail: tail_of(head)?, lacks_message: false, is_closed: false })
     }
 
-    let mut expected = Vec::new();
-    for entry in stored {
-        expected.extend(entry.open::<LogRow>()?.event.iter().flat_map(|event| rows_of(log, event)));
-    }
-    if expected.is_empty() {
-        return Ok(Page::WholeBefore(last + 1));
+    async fn is_whole<Found: Future<Output = Result<Vec<Vec<Entry>>, StoreError>>>(
+        mut self,
+        read: impl Fn(Vec<Range>) -> Found,
+    ) -> Result<bool, StoreError> {
+        let mut next = 1;
+        let mut attempts = 0;
+        while next <= self.tail {
+            match self.check_page(next, &read).await? {
+                Page::Incomplete => return Ok(false),
+                Page::Gone => return Ok(true),
+                Page::Changed if attempts < ATTEMPTS_MAX => attempts += 1,
+                Page::Changed => return Err(StoreError::Busy),
+                Page::Next(seq) => {
+                    next = seq;
+                    attempts = 0;
+                }
+            }
+        }
+        Ok(self.is_closed || !self.lacks_message)
     }
 
-    // The events are read again with their rows, because only rows of one moment must agree.
-    let oldest_of = |view| Range::prefixed(&view_of(view, log)).limit(1);
-    let mut ranges = vec![page, oldest_of(View::Message), oldest_of(View::ReplyOf)];
-    ranges.extend(expected.iter().map(|row| Range::single(&row.key)));
-    let found = read(ranges).await?;
-    let [again, message, reply, rows @ ..] = &found[..] else { unreachable!("each range has one result") };
-    if !again.iter().map(|entry| &entry.value).eq(stored.iter().map(|entry| &entry.value)) {
-        return Ok(Page::Changed);
-    }
+    async fn check_page<Found: Future<Output = Result<Vec<Vec<Entry>>, StoreError>>>(
+        &mut self,
+        first: u64,
+        read: impl Fn(Vec<Range>) -> Found,
+    ) -> Result<Page, StoreError> {
+        let last = self.tail.min(first + EVENTS_PER_READ - 1);
+        let page = seqs(Kind::Event, &self.log, first, last);
+        let [head_range, bucket_range] = bucket_ranges(&self.log, usize::MAX);
+        let found = read(vec![head_range.clone(), bucket_range, page.clone()]).await?;
+        let [head, stored_buckets, stored] = &found[..] else { unreachable!("each range has one result") };
 
-    // Retention removes the oldest messages before their events.
-    let has_expired = |row: &Expected| {
-        row.expiry.is_some_and(|(view, us)| {
-            let oldest = if view == View::Message { message } else { reply };
-            oldest.first().is_none_or(|oldest| us < oldest.last_number())
-        })
-    };
-    let is_complete = expected.iter().zip(rows).all(|(row, found)| !found.is_empty() || has_expired(row));
-    Ok(if is_complete { Page::WholeBefore(last + 1) } else { Page::Incomplete })
+        if head.first().map_or(Ok(0), tail_of)? < self.tail {
+            return Ok(Page::Gone);
+        }
+        let buckets = buckets(&self.log, head, stored_buckets)?;
+        match buckets.iter().find(|(_, bucket)| !bucket.dropped) {
+            Some((_, oldest)) if oldest.first_seq > first => return Ok(Page::Next(oldest.first_seq)),
+            Some(_) if stored.iter().map(Entry::last_number).eq(first..=last) => {}
+            _ => return Ok(Page::Incomplete),
+        }
+
+        let mut key_rows = Vec::new();
+        let mut message_rows = Vec::new();
+        for entry in stored {
+            let Some(event) = entry.open::<LogRow>()?.event else { continue };
+            self.is_closed |= matches!(&event.body, Some(Body::Erased(erased)) if erased.closed);
+            key_rows.extend(key_row(&self.log, &event));
+            message_rows.extend(message_rows_of(&self.log, &event));
+        }
+        if key_rows.is_empty() && message_rows.is_empty() {
+            return Ok(Page::Next(last + 1));
+        }
+
+        // The events are read again with their rows, because only rows of one moment must agree.
+        let mut ranges = vec![head_range, page];
+        ranges.extend(key_rows.iter().chain(&message_rows).map(Range::single));
+        let found = read(ranges).await?;
+        let [head, again, rows @ ..] = &found[..] else { unreachable!("each range has one result") };
+        let Some(head) = head.first() else { return Ok(Page::Gone) };
+        if !again.iter().map(|entry| &entry.value).eq(stored.iter().map(|entry| &entry.value)) {
+            return Ok(Page::Changed);
+        }
+
+        let (found_keys, found_messages) = rows.split_at(key_rows.len());
+        if found_keys.iter().any(Vec::is_empty) {
+            return Ok(Page::Incomplete);
+        }
+        if !self.lacks_message && found_messages.iter().any(Vec::is_empty) {
+            self.lacks_message = true;
+            // The conversation may have been closed since the check began.
+            self.tail = self.tail.max(tail_of(head)?);
+        }
+        Ok(Page::Next(last + 1))
+    }
 }
 
-/// A row that an event has written.
-struct Expected {
-    key: Key,
-    /// For a message: the view from which retention removes it in order, and its time.
-    expiry: Option<(View, Micros)>,
+fn tail_of(head: &Entry) -> Result<u64, StoreError> {
+    Ok(head.open::<HeadRecord>()?.head.tail)
 }
 
-fn rows_of(log: &LogId, event: &Event) -> Vec<Expected> {
-    let mut rows = Vec::new();
-    if !event.key.is_empty() && !keys::is_derived(log) {
-        rows.push(Expected { key: Kind::IdempotencyKey.of(log).u64(event.seq), expiry: None });
-    }
+/// Returns the key of the row that holds an event's idempotency key, if it must have one.
+fn key_row(log: &LogId, event: &Event) -> Option<Key> {
+    let is_stored = !event.key.is_empty() && !keys::is_derived(log);
+    is_stored.then(|| Kind::IdempotencyKey.of(log).u64(event.seq))
+}
 
-    // The store's own logs have posts without messages, and the post of a deleted message is redacted.
+/// Returns the keys of the rows that hold the message which an event has posted.
+fn message_rows_of(log: &LogId, event: &Event) -> Vec<Key> {
+    // The store's own logs have posts without messages. The post of a deleted or expired message is redacted.
     let is_chat =
         matches!(log.channel, ChannelId::Conversation(_)) && log.workspace.as_str() != audit_log::WORKSPACE;
-    let Some(Body::Posted(posted)) = &event.body else { return rows };
+    let Some(Body::Posted(posted)) = &event.body else { return Vec::new() };
     if !is_chat || posted.content.as_ref().is_none_or(|content| content.redacted) {
-        return rows;
+        return Vec::new();
     }
 
-    let view = if posted.thread_us == 0 { View::Message } else { View::ReplyOf };
-    let expiry = Some((view, event.us));
-    rows.push(Expected { key: view_of(view, log).u64(event.us), expiry });
-    if posted.thread_us != 0 {
-        rows.push(Expected { key: view_of(View::Thread, log).u64(posted.thread_us).u64(event.us), expiry });
+    match posted.thread_us {
+        0 => vec![view_of(View::Message, log).u64(event.us)],
+        parent_us => vec![
+            view_of(View::ReplyOf, log).u64(event.us),
+            view_of(View::Thread, log).u64(parent_us).u64(event.us),
+        ],
     }
-    rows
 }

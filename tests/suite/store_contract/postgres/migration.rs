@@ -41,6 +41,7 @@ async fn users_logs_have_key_rows_until_no_old_node_can_read_them() -> Result<()
     let keys = running.keys(&log.id, 0).await?;
     assert_eq!(Vec::from_iter(keys.iter().map(|key| (key.seq, key.body))), [(1, 7), (2, 14), (3, 21)]);
     assert_eq!(running.activation_snapshot(&log.id).await?.keys, keys);
+    database.check_complete(true).await?;
     Ok(())
 }
 

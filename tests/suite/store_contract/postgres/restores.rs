@@ -1,9 +1,11 @@
 //! Schemas that are renamed or restored in part, and servers that are restored as a whole.
 
-use super::super::builders::LogBuilder;
+use super::super::builders::{LogBuilder, at};
 use super::{MACHINE, config, open};
 use crate::prelude::in_process::*;
 use cells_store_postgres::{Database, connect};
+use proto::v1::Erased;
+use proto::v1::event::Body;
 use tests::harness::postgres::{Postgres, url_of};
 
 /// Makes the call with which a node of any release starts. Returns the store's id and the time of its last loss.
@@ -66,10 +68,38 @@ async fn a_partial_restore_fails_the_check_and_the_start() -> Result<()> {
     }
     server.sql("DELETE FROM waggle.history WHERE position('C2' IN key) > 0").await?;
     let error = database.check_complete(true).await.expect_err("a log has no events");
-    assert!(error.to_string().contains("1 logs lack their last event"), "{error}");
+    assert!(error.to_string().contains("1 logs lack events or messages"), "{error}");
     server.sql("INSERT INTO waggle.store SELECT id + 1, 1, lineage, 0 FROM waggle.store").await?;
     let error = database.check_complete(false).await.expect_err("two stores");
     assert!(error.to_string().contains("more than one row"), "{error}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_message_may_be_missing_only_if_it_or_its_conversation_was_deleted() -> Result<()> {
+    let server = Postgres::start(None)?;
+    let config = config(&url_of(&[&server]));
+    let store = open(&config.url).await;
+    let database = Database::connect(&MACHINE.host(), &config).await?;
+    let mut log = LogBuilder::new("C1");
+    log.fill(&store, 600).await;
+    database.check_complete(true).await?;
+
+    // The oldest message goes, and then all.
+    for before_us in [at(2), u64::MAX] {
+        store.retain_views(&log.id, before_us).await?;
+        let error = database.check_complete(true).await.expect_err("no event has deleted them");
+        assert!(error.to_string().contains("1 logs lack events or messages"), "{error}");
+    }
+
+    let mut close = log.posts(&[""]);
+    close.events[0].body = Some(Body::Erased(Erased { closed: true, ..Erased::default() }));
+    log.apply(&store, close).await;
+    database.check_complete(true).await?;
+
+    // An event is never missing on purpose.
+    server.sql("DELETE FROM waggle.history WHERE position('post 300' IN value) > 0").await?;
+    database.check_complete(true).await.expect_err("an event is missing");
     Ok(())
 }
 
