@@ -119,7 +119,8 @@ impl Node {
             _ if rollback.is_rehearsal => Some(describe(rollback)),
             // During an outage, the whole warning would read like a new loss.
             _ => Some(format!(
-                "cannot read whether the earlier restore or loss of {} was confirmed; check again once the store responds",
+                "cannot read whether the earlier restore or loss of {} was confirmed; check again once the \
+                 store responds",
                 format_minute(rollback.at_us)
             )),
         }
