@@ -73,7 +73,7 @@ impl LogCheck {
     }
 
     async fn is_whole<Found: Future<Output = Result<Vec<Vec<Entry>>, StoreError>>>(
-        mut self,
+        &mut self,
         read: impl Fn(Vec<Range>) -> Found,
     ) -> Result<bool, StoreError> {
         let mut next = 1;
