@@ -102,7 +102,8 @@ impl Config {
                 .map_err(|()| "network.proxy_url cannot take a user")?;
         }
         let exempt = self.exempt()?;
-        let matcher = Matcher::builder().all(url.as_str()).no(&exempt).build();
+        let matcher = Matcher::builder().all(url.as_str()).no(&exempt).build_strict();
+        let matcher = matcher.map_err(|_| "network.proxy_url is not the URL of an HTTP proxy")?;
         Ok(Proxy { url: url.into(), exempt, resolves_names: self.proxy_resolves_names, matcher })
     }
 

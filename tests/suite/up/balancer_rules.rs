@@ -3,11 +3,13 @@
 use super::balancers::{Balancer, start_shipped};
 use crate::fixtures::mock_server::{Received, Responder};
 use crate::prelude::*;
+use futures::stream;
 use hyper::Response;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio_util::io::StreamReader;
 
 /// Refuses a request that ends in `busy`, and dies on one that ends in `dies`.
 fn node(request: &Received) -> Option<Response<String>> {
@@ -166,7 +168,7 @@ fn responding(path: &str) -> Box<dyn AsyncRead + Send + Unpin> {
 fn freezing(path: &str) -> Box<dyn AsyncRead + Send + Unpin> {
     match IS_FROZEN.load(Relaxed) {
         false => responding(path),
-        true if is_check(path) => Box::new(tokio::io::simplex(1).0),
+        true if is_check(path) => Box::new(StreamReader::new(stream::pending::<std::io::Result<&[u8]>>())),
         true => raw_response(410),
     }
 }

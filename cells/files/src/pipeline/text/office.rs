@@ -21,33 +21,24 @@ const PARTS: [&str; 11] = [
     "xl/worksheets/sheet",
 ];
 /// The elements that separate words: paragraphs, headings, cells, tabs, breaks and spaces.
-const SEPARATORS: [&[u8]; 9] = [b"p", b"h", b"si", b"c", b"tab", b"br", b"cr", b"s", b"line-break"];
+const SEPARATORS: [&str; 9] = ["p", "h", "si", "c", "tab", "br", "cr", "s", "line-break"];
 /// The elements that interrupt a paragraph with text of their own: notes and their marks, comments, frames and ruby.
-const INSERTS: [&[u8]; 11] = [
-    b"note",
-    b"note-ref",
-    b"footnoteReference",
-    b"endnoteReference",
-    b"annotation",
-    b"creator",
-    b"frame",
-    b"desc",
-    b"txbxContent",
-    b"ruby-text",
-    b"rt",
+const INSERTS: [&str; 11] = [
+    "note",
+    "note-ref",
+    "footnoteReference",
+    "endnoteReference",
+    "annotation",
+    "creator",
+    "frame",
+    "desc",
+    "txbxContent",
+    "ruby-text",
+    "rt",
 ];
 /// The elements whose content readers do not see: deleted text, field codes, formulas, positions and duplicates.
-const HIDDEN: [&[u8]; 9] = [
-    b"delText",
-    b"tracked-changes",
-    b"instrText",
-    b"f",
-    b"posOffset",
-    b"align",
-    b"attrName",
-    b"rPh",
-    b"Fallback",
-];
+const HIDDEN: [&str; 9] =
+    ["delText", "tracked-changes", "instrText", "f", "posOffset", "align", "attrName", "rPh", "Fallback"];
 
 pub(super) fn text(bytes: &[u8]) -> anyhow::Result<String> {
     let mut archive = ZipArchive::new(Cursor::new(bytes))?;
@@ -89,7 +80,7 @@ fn add_part(part: impl Read, text: &mut String) -> anyhow::Result<()> {
         let name = match &event {
             Event::Start(element) | Event::Empty(element) => element.local_name().into_inner(),
             Event::End(element) => element.local_name().into_inner(),
-            _ => &[],
+            _ => "",
         };
         if (SEPARATORS.contains(&name) || INSERTS.contains(&name)) && !text.is_empty() && !text.ends_with(' ')
         {
@@ -99,19 +90,19 @@ fn add_part(part: impl Read, text: &mut String) -> anyhow::Result<()> {
         match event {
             Event::Eof => break,
             Event::Start(element) => {
-                let is_shared = element.local_name().into_inner() == b"c"
-                    && element.try_get_attribute("t")?.is_some_and(|kind| *kind.value == *b"s");
+                let is_shared = element.local_name().into_inner() == "c"
+                    && element.try_get_attribute("t")?.is_some_and(|kind| kind.value == "s");
                 hidden += usize::from(
                     hidden > 0 || is_shared || HIDDEN.contains(&element.local_name().into_inner()),
                 );
             }
             Event::End(_) => hidden = hidden.saturating_sub(1),
             _ if hidden > 0 => {}
-            Event::Text(piece) => text.push_str(&piece.decode()?),
-            Event::CData(piece) => text.push_str(&piece.decode()?),
+            Event::Text(piece) => text.push_str(&piece),
+            Event::CData(piece) => text.push_str(&piece),
             Event::GeneralRef(reference) => match reference.resolve_char_ref()? {
                 Some(character) => text.push(character),
-                None => text.push_str(resolve_xml_entity(&reference.decode()?).unwrap_or(" ")),
+                None => text.push_str(resolve_xml_entity(&reference).unwrap_or(" ")),
             },
             _ => {}
         }
