@@ -81,6 +81,9 @@ function pdfjs() {
   return Object.entries({
     "pdf.js": "legacy/build/pdf.min.mjs",
     "worker.js": "legacy/build/pdf.worker.min.mjs",
+    "jbig2_nowasm_fallback.js": "wasm/jbig2_nowasm_fallback.js",
+    "jbig2-license.txt": "wasm/LICENSE_JBIG2",
+    "jbig2-wrapper-license.txt": "wasm/LICENSE_PDFJS_JBIG2",
     "openjpeg_nowasm_fallback.js": "wasm/openjpeg_nowasm_fallback.js",
     "openjpeg-license.txt": "wasm/LICENSE_OPENJPEG",
     "openjpeg-wrapper-license.txt": "wasm/LICENSE_PDFJS_OPENJPEG",

@@ -16,7 +16,7 @@ function scroll(page: Page, stepPx: number, steps: number) {
     async (scroller, [stepPx, steps]) => {
       const frame = () => new Promise((done) => requestAnimationFrame(() => setTimeout(done)));
       const result = { jumpPx: 0, rows: 0 };
-      for (let step = 0; step < steps; ) {
+      for (let step = 0; step < steps;) {
         const all = [...scroller.querySelectorAll("article")];
         const anchor = all.find((row) => row.getBoundingClientRect().top > (stepPx < 0 ? 100 : 550)) as HTMLElement;
         const [top, before] = [anchor.getBoundingClientRect().top, scroller.scrollTop];

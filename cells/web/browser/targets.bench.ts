@@ -104,7 +104,7 @@ async function switching(page: Page, channels: string[]) {
 
 /** Runs in the page. Drags the list to its top until a message is reached, and returns the most rows that it had. */
 async function scrollBackTo(scroller: Element, number: number): Promise<number> {
-  for (let rows = 0; ; ) {
+  for (let rows = 0; ;) {
     scroller.scrollTop = 0;
     await new Promise((done) => requestAnimationFrame(() => setTimeout(done)));
     const all = scroller.querySelectorAll("article .message-text");

@@ -32,7 +32,7 @@ export async function startApp(server: Server, name: string, events: string[] = 
   /** Returns the payload of the next interaction or listed event, after acknowledging it with the answer. */
   async function next(answer?: object): Promise<Untyped> {
     for (;;) {
-      const { type, envelope_id, payload } = JSON.parse(String((await envelopes.next()).value[0]));
+      const { type, envelope_id, payload } = JSON.parse(String((await envelopes.next()).value?.[0]));
       const isInteraction = type !== "events_api";
       socket.send(JSON.stringify({ envelope_id, payload: isInteraction ? answer : undefined }));
       if (isInteraction || events.includes(payload.event.type)) return payload;

@@ -73,7 +73,7 @@ async function listen(server: Server): Promise<number> {
 /** Runs in the page. */
 async function untilStill(selector: string, frames: number): Promise<void> {
   let last = "";
-  for (let still = 0; still < frames; ) {
+  for (let still = 0; still < frames;) {
     await new Promise(requestAnimationFrame);
     const place = JSON.stringify(document.querySelector(selector)?.getBoundingClientRect() ?? null);
     still = place === last ? still + 1 : 0;

@@ -69,7 +69,7 @@ export function watchTraffic(): void {
 /** Waits for two frames in which nothing is loading. Returns what is still loading at the timeout. */
 export async function settle({ isOnline, timeoutMs }: { isOnline: boolean; timeoutMs: number }): Promise<string> {
   const endMs = Date.now() + timeoutMs;
-  for (let calm = 0; calm < 2; ) {
+  for (let calm = 0; calm < 2;) {
     await new Promise(requestAnimationFrame);
     const { writes, commands, isConnected } = window.traffic;
     const requests = window.traffic.requests + commands.size;

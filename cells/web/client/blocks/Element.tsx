@@ -123,7 +123,7 @@ function Stateful({ element, block }: ElementProps) {
   const [type, field] = [string(element.type), valueName(element)];
   const ids = { block_id: string(block.block_id), action_id: string(element.action_id) };
   const [value, setValue] = useState(() => initialValue(element));
-  const typing = useRef<ReturnType<typeof setTimeout>>();
+  const typing = useRef<ReturnType<typeof setTimeout>>(undefined);
   const described = (current: unknown) => ({ type, [ENTERED_FIELDS.get(type) ?? `selected_${field}`]: current });
   const store = (current: unknown) => surface.set(ids.block_id, ids.action_id, described(current));
   useLayoutEffect(() => {

@@ -1,7 +1,7 @@
 // Block Kit's date and time pickers. A browser reports each step of an entry, such as the year 0002 on the way to 2031.
 // These report only the result: on Enter, on leaving the field, or when the browser's own picker has closed.
 
-import type { JSX } from "preact";
+import type { JSX, TargetedKeyboardEvent } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { type Json, string } from "./json";
 
@@ -54,7 +54,7 @@ export function Picker({ element, name, value, isDispatched, onChange }: PickerP
       onChange(text ? (isMoment ? new Date(text).getTime() / 1000 : text) : null);
     }
   };
-  const onKeyDown = (event: JSX.TargetedKeyboardEvent<HTMLInputElement>): void => {
+  const onKeyDown = (event: TargetedKeyboardEvent<HTMLInputElement>): void => {
     const input = event.currentTarget;
     const isChanged = input.value !== accepted || input.validity.badInput;
     entry.isTyped = !opensPicker(event);

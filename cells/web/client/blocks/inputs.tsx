@@ -2,7 +2,7 @@
 
 import { Paperclip } from "lucide";
 import type { JSX } from "preact";
-import { useContext, useEffect, useId, useRef, useState } from "preact/hooks";
+import { useContext, useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { fromMessage, toRichText } from "../composer/content";
 import { Editor } from "../composer/Editor";
 import type { Input } from "../composer/input";
@@ -57,7 +57,7 @@ export function FileInput({ element, name, onChange }: ValueProps): JSX.Element 
   const [failure, setFailure] = useState("");
   const endings = array(element.filetypes).map((type) => `.${string(type).toLowerCase()}`);
   const countMax = Math.min(Number(element.max_files) || FILES_MAX, FILES_MAX);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const completed = new Set<string>();
     const prepare = async (): Promise<void> => {
       const all = (await finishUploads(draft)).map((id) => ({ id }));

@@ -58,7 +58,7 @@ function Typing({ channel, threadUs }: { channel: string; threadUs: number }): J
   );
 }
 
-function Tools({ timeline, input }: { timeline: Timeline; input: RefObject<Input> }): JSX.Element {
+function Tools({ timeline, input }: { timeline: Timeline; input: RefObject<Input | null> }): JSX.Element {
   const picker = useRef<HTMLInputElement>(null);
   const context = { channel_id: timeline.channel };
   const apps = shortcuts(false).map(({ name, action_id }) => ({
@@ -100,7 +100,7 @@ function editLastOnArrowUp(event: KeyboardEvent, timeline: Timeline): void {
   editing.value = { timeline, us: last.us };
 }
 
-async function offerSnippet(text: string, timeline: Timeline, input: RefObject<Input>): Promise<void> {
+async function offerSnippet(text: string, timeline: Timeline, input: RefObject<Input | null>): Promise<void> {
   const isWanted = await ask({
     title: t("Attach this as a snippet?"),
     body: t("The text is too long for a message. A snippet is a text file with a preview."),
@@ -122,7 +122,7 @@ function isPictureOfText(data: DataTransfer): boolean {
   return !text.includes(first.name) && !/^(https?|file|blob|data):\S+$/.test(text);
 }
 
-function attachPasted(event: ClipboardEvent, timeline: Timeline, input: RefObject<Input>): void {
+function attachPasted(event: ClipboardEvent, timeline: Timeline, input: RefObject<Input | null>): void {
   const text = event.clipboardData?.getData("text/plain") ?? "";
   if (isTooLong(escaped(text))) {
     event.preventDefault();

@@ -45,7 +45,11 @@ interface Props
 }
 
 /** Chooses the box. A message that was begun in the plain one stays there, with its caret, composition and undo. */
-function useBox(frame: RefObject<HTMLElement>, input: RefObject<Input>, isBegun: boolean): ComponentType<InputProps> {
+function useBox(
+  frame: RefObject<HTMLElement | null>,
+  input: RefObject<Input | null>,
+  isBegun: boolean,
+): ComponentType<InputProps> {
   const loaded = hasPainted.value && !prefersMarkup.value ? rich().module?.RichInput : undefined;
   const shown = useRef<ComponentType<InputProps> | undefined>(undefined);
   if (!isComposing.value || !shown.current) shown.current = (!isBegun && loaded) || PlainInput;

@@ -54,7 +54,7 @@ export function formatOfKey(event: KeyboardEvent): Format | undefined {
 const keepFocus = (event: Event): void => event.preventDefault();
 
 /** `active` is absent for the plain box. */
-export function Formats({ input, active }: { input: RefObject<Input>; active?: Active }): JSX.Element {
+export function Formats({ input, active }: { input: RefObject<Input | null>; active?: Active }): JSX.Element {
   const [isOpen, setOpen] = useState(false);
   const language = active?.language;
   return (

@@ -13,7 +13,7 @@ let frameRequest = 0;
 /** Returns how far a change of a message box may just have scrolled a list. */
 export const boxShiftMaxPx = (): number => changing?.offsetHeight ?? 0;
 
-export function useChangeReports(box: RefObject<HTMLElement>): void {
+export function useChangeReports(box: RefObject<HTMLElement | null>): void {
   useLayoutEffect(() => {
     const end = (): void => {
       changing = undefined;

@@ -21,7 +21,7 @@ export interface Active {
 }
 
 export interface InputProps {
-  input: RefObject<Input>;
+  input: RefObject<Input | null>;
   label: string;
   /** The default is the label. */
   placeholder?: string;

@@ -1,6 +1,6 @@
 // When an open conversation or thread counts as read, and where its line above new messages is.
 
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { MESSAGE } from "../messages/keys";
 import type { News } from "../messages/NewMessagesBar";
 import { openAgent } from "../state/agents";
@@ -49,7 +49,8 @@ export function useChannelReading(of: Conversation, list: Timeline): Reading {
     line.current ??= seenUs(of);
   isFirst.current = isCopy;
   if (!hasUnread) dismissedUs.current = undefined;
-  useEffect(() => () => void (of.isKeptUnread && keepUnread(of, false)), []);
+  // Preact cleans up after an ordinary effect only after the next paint, when the conversation may be open again.
+  useLayoutEffect(() => () => void (of.isKeptUnread && keepUnread(of, false)), []);
   const onCaughtUp = (): void => {
     const newest = list.messages.findLast(({ kind }) => kind !== "ephemeral");
     if (newest && isReading && !of.isKeptUnread && !(hasThread && isCovered())) markRead(of, newest.us);
@@ -108,7 +109,7 @@ export function useThreadReading(of: Conversation, list: Timeline, unread?: Unre
   const release = (): void => {
     keptUnreadThread.value = undefined;
   };
-  useEffect(() => release, [list.sentCount.value]);
+  useLayoutEffect(() => release, [list.sentCount.value]);
   if (isKept) markedUs.current = threadUs;
   const mark = (): void => {
     const newest = list.messages.findLast(({ kind }) => kind === "plain");

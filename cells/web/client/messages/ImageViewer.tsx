@@ -1,7 +1,7 @@
 // Shows images in the whole window, and zooms into them.
 
 import { ChevronLeft, ChevronRight, ZoomIn, ZoomOut } from "lucide";
-import type { ComponentChildren, JSX, RefObject } from "preact";
+import type { ComponentChildren, DOMAttributes, JSX, RefObject } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { IconButton } from "../ui/controls";
 import { t } from "../ui/i18n";
@@ -38,7 +38,7 @@ interface Zoom {
 
 const FITTING: Zoom = { factor: 1 };
 
-function useZoom(stage: RefObject<HTMLElement>): [Zoom, (factor: number, at?: Point) => void] {
+function useZoom(stage: RefObject<HTMLElement | null>): [Zoom, (factor: number, at?: Point) => void] {
   const [zoom, setZoom] = useState(FITTING);
   const imageBox = (): DOMRect | undefined => stage.current?.querySelector("img")?.getBoundingClientRect();
   useLayoutEffect(() => {
@@ -59,7 +59,7 @@ function useZoom(stage: RefObject<HTMLElement>): [Zoom, (factor: number, at?: Po
 }
 
 /** Returns the handlers that call `move` after a sideways stroke of one finger. */
-function useSwipe(move: (step: number) => void): Pick<JSX.DOMAttributes<HTMLElement>, "onTouchStart" | "onTouchEnd"> {
+function useSwipe(move: (step: number) => void): Pick<DOMAttributes<HTMLElement>, "onTouchStart" | "onTouchEnd"> {
   const start = useRef<Point | undefined>(undefined);
   return {
     onTouchStart({ touches }) {

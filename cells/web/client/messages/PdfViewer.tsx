@@ -133,12 +133,11 @@ export function PdfViewer({ path, children }: { path: string; children: Componen
   useEffect(() => {
     if (!pdfjs) return;
     pdfjs.GlobalWorkerOptions.workerSrc = `${PDFJS_FOLDER}worker.js`;
-    // The content security policy allows neither eval nor WebAssembly. A PDF's scripts would need the library's
-    // sandbox, which is not in the bundle.
+    // The content security policy does not allow WebAssembly. A PDF's scripts would need the library's sandbox,
+    // which is not in the bundle.
     const task = pdfjs.getDocument({
       url: path,
       withCredentials: true,
-      isEvalSupported: false,
       useWasm: false,
       wasmUrl: PDFJS_FOLDER,
       maxImageSize: IMAGE_PIXELS_MAX,

@@ -114,7 +114,7 @@ const rowIndex = (element: Element | undefined): number => Number(element?.close
 
 /** Moves the focus in a list that has only some of its rows in the document. */
 export function useRowFocus(
-  scroller: RefObject<HTMLElement>,
+  scroller: RefObject<HTMLElement | null>,
   rows: Row[],
   timeline: Timeline,
   onScroll: () => void,

@@ -9,7 +9,7 @@ const rowIndex = (list: Element, node: Node | null | undefined): number => {
 };
 
 /** Returns the indexes of the rows from the start of the selection to its end. */
-export function useSelectedRows(scroller: RefObject<HTMLElement>, rows: { key: string }[]): number[] {
+export function useSelectedRows(scroller: RefObject<HTMLElement | null>, rows: { key: string }[]): number[] {
   // Keys stay valid when rows are added above.
   const [anchorKey, setAnchorKey] = useState<string>();
   const [focusKey, setFocusKey] = useState<string>();

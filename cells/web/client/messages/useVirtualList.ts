@@ -37,7 +37,7 @@ function keepReadingPosition(virtualizer: Virtualizer<HTMLElement, HTMLElement, 
 /** Returns a virtualiser that keeps the visible rows in place when rows are added or removed at either end. */
 export function useVirtualList(
   timeline: object,
-  scroller: RefObject<HTMLElement>,
+  scroller: RefObject<HTMLElement | null>,
   rows: { key: string }[],
   startIndex: number,
   keptIndexes: number[],

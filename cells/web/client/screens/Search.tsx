@@ -54,7 +54,7 @@ function withTranslation(error: unknown): unknown {
 /** Reads a page of results, which takes several calls if its messages are large. */
 async function readPage(args: object): Promise<Reply> {
   const matches: Results["matches"] = [];
-  for (let cursor: string | undefined; ; ) {
+  for (let cursor: string | undefined; ;) {
     const reply = await api<Reply>("search.messages", { ...args, cursor }).catch((error) =>
       Promise.reject(withTranslation(error)),
     );

@@ -183,7 +183,7 @@ export class Page {
     const page = this;
     const schedule = setTimeout;
     const globals = {
-      // The simulated clock of Node.js 20 never runs a timer that has no delay.
+      // The simulated clock of Node.js never runs a timer that has no delay.
       setTimeout: (callback: () => void, ms = 0) => schedule(callback, ms),
       window: {},
       navigator: {},

@@ -29,7 +29,7 @@ export function titleCutText(signal: AbortSignal): void {
 }
 
 /** Returns the reference for an element that scrolls sideways. It is a tab stop only while there is more to see. */
-export function useSideways<Scroller extends HTMLElement>(content: unknown): RefObject<Scroller> {
+export function useSideways<Scroller extends HTMLElement>(content: unknown): RefObject<Scroller | null> {
   const scroller = useRef<Scroller>(null);
   useEffect(() => {
     const element = scroller.current;

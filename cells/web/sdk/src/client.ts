@@ -47,7 +47,7 @@ export interface ClientOptions {
   /** Lets each `mark` wait for up to 600 ms on the server, which then stores many together. */
   marksCanWait?: boolean;
   backoff?: BackoffOptions;
-  /** The default is the global `WebSocket`. Node.js 20 has none; pass the one from the `ws` package. */
+  /** The default is the global `WebSocket`. Where there is none, pass the one from the `ws` package. */
   WebSocket?: SocketConstructor;
 }
 

@@ -48,7 +48,7 @@ export class Reads {
   async events(channel: string, after: number, limit: number): Promise<LogEvent[]> {
     const events: LogEvent[] = [];
     // A page may have fewer events than were requested.
-    for (let last = after; last < after + limit; ) {
+    for (let last = after; last < after + limit;) {
       const { page } = await this.add({ range: { channel, after: last, limit: after + limit - last } });
       const reached = Number(page?.events?.at(-1)?.seq ?? 0);
       if (reached <= last) break;

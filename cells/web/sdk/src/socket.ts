@@ -1,4 +1,4 @@
-/** The part of a WebSocket that the client uses. Browsers, Node.js 22 and the `ws` package provide it. */
+/** The part of a WebSocket that the client uses. Browsers, Node.js and the `ws` package provide it. */
 export interface Socket {
   send(text: string): void;
   close(): void;
