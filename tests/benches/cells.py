@@ -87,7 +87,7 @@ class Listeners:
         while True:
             try:
                 url = await self.connection(url, token)
-            except (OSError, EOFError):
+            except OSError, EOFError:
                 self.errors += 1
                 url = self.entry_url
                 await asyncio.sleep(0.25)

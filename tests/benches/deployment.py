@@ -85,7 +85,7 @@ class Deployment:
     is_working: bool = False
 
     @contextlib.contextmanager
-    def connected(self, seed: Seed, build: Build, core: int | None = None) -> Iterator["Deployment"]:
+    def connected(self, seed: Seed, build: Build, core: int | None = None) -> Iterator[Deployment]:
         with Office(build.client, core) as self.office:
             self.people = seed.people
             self.office.command("open", port=self.ports[0], roster=seed.roster, client=build.client)

@@ -22,7 +22,7 @@ class MySql:
     script_name = "mysql.sh"
     login = "waggle:test-password"
 
-    def __enter__(self) -> "MySql":
+    def __enter__(self) -> MySql:
         command = [SCRIPTS / "mysql" / self.script_name, "serve"]
         self.script = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.port, folder = self.script.stdout.readline().split()

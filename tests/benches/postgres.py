@@ -29,7 +29,7 @@ FUNCTIONS = "SELECT pg_get_functiondef(oid) || ';' FROM pg_proc WHERE pronamespa
 class Postgres:
     """One server without a standby, with the default settings."""
 
-    def __enter__(self) -> "Postgres":
+    def __enter__(self) -> Postgres:
         command = [SCRIPTS / "postgres/postgres.sh", "serve"]
         self.script = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         port, data = self.script.stdout.readline().split()

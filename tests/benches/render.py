@@ -75,36 +75,36 @@ class Figure:
     samples: list[float]
 
     @staticmethod
-    def of(*samples: float) -> "Figure":
+    def of(*samples: float) -> Figure:
         return Figure(statistics.median(samples), list(samples))
 
     @property
-    def median(self) -> "Figure":
+    def median(self) -> Figure:
         return Figure.of(self.value)
 
     @property
-    def max(self) -> "Figure":
+    def max(self) -> Figure:
         return Figure.of(max(self.samples))
 
-    def __mul__(self, factor: float) -> "Figure":
+    def __mul__(self, factor: float) -> Figure:
         return Figure(self.value * factor, [sample * factor for sample in self.samples])
 
-    def __truediv__(self, other: "Figure | float") -> "Figure":
+    def __truediv__(self, other: Figure | float) -> Figure:
         if not isinstance(other, Figure):
             return self * (1 / other)
         return Figure(self.value / other.value, [a / b for a, b in zip(self.samples, other.samples, strict=True)])
 
-    def __rtruediv__(self, dividend: float) -> "Figure":
+    def __rtruediv__(self, dividend: float) -> Figure:
         return Figure(dividend / self.value, [dividend / sample for sample in self.samples])
 
-    def __gt__(self, other: "Figure") -> bool:
+    def __gt__(self, other: Figure) -> bool:
         """Lets `max` choose among figures, for a target that they share."""
         return self.value > other.value
 
-    def __le__(self, target: float) -> "Comparison":
+    def __le__(self, target: float) -> Comparison:
         return Comparison(self, operator.le, target)
 
-    def __ge__(self, target: float) -> "Comparison":
+    def __ge__(self, target: float) -> Comparison:
         return Comparison(self, operator.ge, target)
 
     def __str__(self) -> str:
@@ -127,7 +127,7 @@ class Benchmark:
     figures: Measured
     prefix: str = ""
 
-    def __getattr__(self, name: str) -> "Figure | Benchmark":
+    def __getattr__(self, name: str) -> Figure | Benchmark:
         key = self.prefix + name
         if key in self.figures:
             return Figure.of(*self.figures[key])

@@ -49,7 +49,7 @@ class Installation:
     def __init__(self, data: str, url: str, binary: str | None = None) -> None:
         self.data, self.url, self.binary, self.takeovers = data, url, binary, 0
 
-    def seed(self, workspaces: int) -> "Installation":
+    def seed(self, workspaces: int) -> Installation:
         """Fills the store with old workspaces, and lets its consumers read them once."""
         programs.output("WAGGLE_SEED", self.url or f"{self.data}/store.redb", workspaces)
         with self.start() as node:

@@ -29,7 +29,7 @@ class Cassandra:
     def __init__(self) -> None:
         self.jmx_port = machine.free_port()
 
-    def __enter__(self) -> "Cassandra":
+    def __enter__(self) -> Cassandra:
         self.data = Path(tempfile.mkdtemp(prefix="cassandra-", dir=machine.OUT))
         try:
             self.run("start")

@@ -40,7 +40,7 @@ def is_post_accepted(port: int, town: Town) -> bool:
         try:
             connection.request("POST", "/api/chat.postMessage", body, headers)
             return json.load(connection.getresponse())["ok"]
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return False
 
 

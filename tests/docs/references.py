@@ -37,9 +37,9 @@ class Command:
     usage: str
     # The spelling and the description of each argument and option, without `--help`.
     options: list[tuple[str, str]]
-    children: list["Command"]
+    children: list[Command]
 
-    def walk(self) -> Iterator["Command"]:
+    def walk(self) -> Iterator[Command]:
         yield self
         for child in self.children:
             yield from child.walk()

@@ -131,8 +131,8 @@ works_go() { command -v go && command -v gofmt; } >/dev/null
 nightly_check_slack_go() {
   build_binaries --bin waggle
   have_python slack-go || return 0
-  if ! have go golang-go; then
-    skip slack-go 'needs Go (Debian: golang-go)'
+  if ! works_go; then
+    skip slack-go 'needs Go 1.27'
     return 0
   fi
   local app
@@ -193,11 +193,11 @@ nightly_check_keycloak() {
   build_binaries --bin waggle
   have_node keycloak || return 0
   if have browsers chromium chromium-headless-shell fonts-inter fonts-noto-color-emoji &&
-    have jdk openjdk-17-jdk-headless maven util-linux && step install-keycloak tests/servers/keycloak/run; then
+    works_jdk && step install-keycloak tests/servers/keycloak/run; then
     install_node_packages web-packages cells/web
     WAGGLE_KEYCLOAK=1 FORCE_COLOR=0 counted keycloak browser_counts npm run test:browser --prefix cells/web -- sso.spec
   else
-    skip keycloak 'needs Chromium, JDK 17 and Maven'
+    skip keycloak 'needs Chromium, JDK 25 and Maven'
   fi
 }
 

@@ -16,7 +16,7 @@ cargo_test_counts() {
 quick_browser_tests() {
   local -x CHROMIUM=${CHROMIUM:-$(type -P chromium-headless-shell chromium google-chrome | head -n 1)}
   if [ -z "$CHROMIUM" ] || ! works_node; then
-    printf '\n== quick-browser: left out; it needs Node.js 20, and Chromium on the PATH or in CHROMIUM\n'
+    printf '\n== quick-browser: left out; it needs Node.js 26, and Chromium on the PATH or in CHROMIUM\n'
     return
   fi
   install_node_packages web-packages cells/web

@@ -22,7 +22,7 @@ class Post:
     author: Person
     text: str
     ms: int
-    parent: "Post | None" = None
+    parent: Post | None = None
     edited_ms: int = 0
     is_deleted: bool = False
 

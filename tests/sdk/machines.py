@@ -51,7 +51,7 @@ def runs(page: str, *headings: str) -> Callable:
 
     def decorate(test: Callable) -> Callable:
         @functools.wraps(test)
-        def checked(self: "Machines") -> None:
+        def checked(self: Machines) -> None:
             blocks = [commands(page)[heading] for heading in headings]
             test(self, *blocks)
             missed = [block for section in blocks for block in section if block not in self.typed]

@@ -26,12 +26,13 @@ usage: cassandra.sh VERB
   stop [I...]     TERM, then KILL after 20 s; the data stays
   kill I          SIGKILL, as a crash      pause I / resume I   SIGSTOP / SIGCONT, as a stall
   status          one line a node: number, state, address, pid, resident memory
+  java            the path of the Java 17 that runs the nodes
   contact         ADDRESS:PORT of every node, comma separated
   run CMD...      start, wait, CMD with CASSANDRA_CONTACT set, stop and wipe whatever happens
   nodetool ARG... for node 1, if it was started with CASSANDRA_JMX_PORT; pass -p PORT
   wipe            stop and delete this cluster's data
 environment: CASSANDRA_NODES 1..3, _CLUSTER waggle, _NET 127.0.0, _PORT 9042|auto, _HEAP 512M, _COMMITLOG_SYNC batch|group|periodic,
-             _GROUP_MS 5, _WAIT_S 120, _DATA folder, _STATE folder, _JAVA java, _JVM_FLAGS, _LOG INFO,
+             _GROUP_MS 5, _WAIT_S 120, _DATA folder, _STATE folder, _JAVA path, _JVM_FLAGS, _LOG INFO,
              _SETTINGS further lines for cassandra.yaml, _DATACENTERS one name for each node
 U
 }
@@ -131,6 +132,16 @@ log_settings() {
 X
 }
 
+# Cassandra 5.0 runs on no Java after 17, so the default one may not do.
+find_java() {
+  local java
+  [ -z "${CASSANDRA_JAVA:-}" ] || { echo "$CASSANDRA_JAVA"; return; }
+  for java in /usr/lib/jvm/*17*/bin/java "$(type -P java)"; do
+    if [[ $("$java" -version 2>&1) == *'version "17'* ]]; then echo "$java"; return; fi
+  done
+  die "found no Java 17; install it (Debian: openjdk-17-jre-headless) or set CASSANDRA_JAVA"
+}
+
 # What Java 17 has to open for Cassandra 5.0 (its own list of server options, less the compiler's).
 java_flags() {
   local p
@@ -167,7 +178,7 @@ start_one() {
   log_settings "$dir" >"$dir/logback.xml"
   printf 'dc=%s\nrack=rack%s\n' "${datacenters[i - 1]:-datacenter1}" "$i" >"$dir/rackdc.properties"
   # shellcheck disable=SC2046,SC2086
-  confined setsid "${CASSANDRA_JAVA:-java}" $(java_flags) -Xms"$heap" -Xmx"$heap" -Xss256k -XX:+ExitOnOutOfMemoryError -XX:+PerfDisableSharedMem \
+  confined setsid "$java" $(java_flags) -Xms"$heap" -Xmx"$heap" -Xss256k -XX:+ExitOnOutOfMemoryError -XX:+PerfDisableSharedMem \
     ${CASSANDRA_JVM_FLAGS:--XX:TieredStopAtLevel=1 -XX:+UseSerialGC} -Djava.net.preferIPv4Stack=true -Djava.io.tmpdir="$dir" \
     -Dcassandra.config="file://$dir/cassandra.yaml" -Dcassandra.storagedir="$dir" -Dlogback.configurationFile="$dir/logback.xml" \
     -Dcassandra-rackdc.properties="file://$dir/rackdc.properties" ${jmx:+-Dcassandra.jmx.local.port=$jmx} \
@@ -180,7 +191,7 @@ start_one() {
 }
 
 start() {
-  fetch; ports
+  java=$(find_java); fetch; ports
   { flock 9; for i in $(chosen "$@"); do start_one "$i"; done; } 9>"$data/lock"
 }
 
@@ -238,8 +249,9 @@ status() {
 
 contact() { ports; for i in $(all); do echo "$(address "$i"):$port"; done | paste -sd,; }
 nodetool() {
+  java=$(find_java)
   # shellcheck disable=SC2046
-  "${CASSANDRA_JAVA:-java}" $(java_flags) -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$data/node1" \
+  "$java" $(java_flags) -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$data/node1" \
     -cp "$classes/*" org.apache.cassandra.tools.NodeTool -h 127.0.0.1 "$@"
 }
 run() {
@@ -254,6 +266,7 @@ run() {
 verb=${1:-}; shift || true
 case $verb in
   fetch | start | stop | status | contact | nodetool | run | wipe) "$verb" "$@" ;;
+  java) find_java ;;
   wait) wait_up ;;
   kill) signal KILL "${1:?node}" ;;
   pause) signal STOP "${1:?node}" ;;

@@ -3,7 +3,7 @@
 
 cassandra=tests/servers/cassandra/cassandra.sh
 
-works_java() { command -v mvn && command -v setpriv && java -version 2>&1 | grep 'version "17'; } >/dev/null
+works_java() { command -v mvn && command -v setpriv && $cassandra java; } &>/dev/null
 
 have_cassandra() {
   have java openjdk-17-jre-headless maven util-linux ||

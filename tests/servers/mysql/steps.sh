@@ -13,7 +13,7 @@ have_mysql() {
 }
 
 have_vitess() {
-  if ! { have go golang-go && have curl curl && step install-vitess $vitess fetch; }; then
+  if ! { works_go && have curl curl && step install-vitess $vitess fetch; }; then
     skip "$1" "needs curl, Go to build Vitess, and micromamba for conda-forge's mysql-server and etcd"
     return 1
   fi
