@@ -201,14 +201,14 @@ async fn headers_are_sent_and_an_overloaded_collector_is_tried_three_times() -> 
     let folder = ScratchDir::new()?;
     let file = folder.file("headers");
     let url = format!("{}otlp", collector.url);
-    std::fs::write(&file, "X-Api-Key: open sesame\r\n\n")?;
+    std::fs::write(&file, "X-Api-Key: öffne dich\r\n\n")?;
     let env = [(ENDPOINT, url.as_str()), (ONE_IN, "1"), ("WAGGLE_TRACES__HEADERS_FILE", file.as_str())];
     let (node, ann, channel) = Node::with_channel(serve_options(&env)).await?;
     post(&node.base_url, &ann, &channel, None).await?;
     eventually("the export to fail", async || Ok(counted(&node, "failed").await? == 1)).await?;
     let requests = collector.take();
     assert_eq!(requests.len(), 3);
-    assert!(requests.iter().all(|sent| sent.path == "/otlp" && sent.headers["x-api-key"] == "open sesame"));
+    assert!(requests.iter().all(|sent| sent.path == "/otlp" && sent.headers["x-api-key"] == "öffne dich"));
     Ok(())
 }
 

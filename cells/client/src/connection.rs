@@ -209,7 +209,7 @@ fn request(shared: &Shared) -> Option<Request> {
     headers.insert("Sec-WebSocket-Protocol", HeaderValue::from_static(subprotocol));
     if !options.token_in_hello && !options.token.is_empty() {
         let bearer = format!("Bearer {}", options.token);
-        headers.insert("Authorization", HeaderValue::from_str(&bearer).ok()?);
+        headers.insert("Authorization", HeaderValue::from_bytes(bearer.as_bytes()).ok()?);
     }
     Some(request)
 }

@@ -331,7 +331,8 @@ fn to_http(response: actors_api::Response) -> HttpResponse {
     *answer.status_mut() = StatusCode::from_u16(response.status).unwrap_or(StatusCode::OK);
     for (name, value) in response.headers {
         // Omit invalid header values, such as a scope that contains a line break.
-        if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
+        if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::from_bytes(value.as_bytes()))
+        {
             answer.headers_mut().insert(name, value);
         }
     }

@@ -174,7 +174,7 @@ fn describe(headers: &mut HeaderMap, file: &Download) {
 
 /// Sets a header, omitting it if the value is invalid.
 fn set(headers: &mut HeaderMap, name: header::HeaderName, value: String) {
-    headers.extend(HeaderValue::try_from(value).ok().map(|value| (name, value)));
+    headers.extend(HeaderValue::try_from(value.into_bytes()).ok().map(|value| (name, value)));
 }
 
 /// Builds the `Content-Disposition` value for an attachment (RFC 6266, with the name encoded as in RFC 8187).

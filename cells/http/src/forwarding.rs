@@ -345,6 +345,6 @@ fn misdirected() -> HttpResponse {
 
 /// Replaces a header, including any that the client has sent.
 fn set(head: &mut Parts, name: HeaderName, value: &str) {
-    head.headers
-        .insert(name, HeaderValue::from_str(value).expect("ids, addresses and hosts are visible ASCII"));
+    let value = HeaderValue::from_bytes(value.as_bytes());
+    head.headers.insert(name, value.expect("ids, addresses and hosts have no control characters"));
 }

@@ -177,7 +177,7 @@ fn account_fields(language: Language, accounts: &[Account], query: &str) -> Stri
 
 /// Redirects to the app. The URL carries the result.
 fn redirect(language: Language, url: &str) -> HttpResponse {
-    let Ok(location) = HeaderValue::try_from(url) else {
+    let Ok(location) = HeaderValue::from_bytes(url.as_bytes()) else {
         return error_page(language, code::BAD_REDIRECT_URI);
     };
     let mut answer = page::answer(StatusCode::FOUND, "text/plain; charset=utf-8", "");

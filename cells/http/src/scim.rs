@@ -64,7 +64,7 @@ fn to_http(response: &Response) -> HttpResponse {
         (429 | 503, _) => (header::RETRY_AFTER, "1"),
         _ => return answer,
     };
-    if let Ok(value) = HeaderValue::from_str(value) {
+    if let Ok(value) = HeaderValue::from_bytes(value.as_bytes()) {
         answer.headers_mut().insert(name, value);
     }
     answer

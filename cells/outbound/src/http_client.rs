@@ -134,7 +134,7 @@ impl HyperHttpClient {
         let mut request = Request::post(&target.url).header(header::HOST, host_header(&target.url));
         request = request.header(header::USER_AGENT, "Waggle");
         for (name, value) in &webhook.headers {
-            request = request.header(*name, value);
+            request = request.header(*name, value.as_bytes());
         }
         let request = request.body(Full::<Bytes>::from(webhook.body.clone()));
         let mut request =

@@ -58,7 +58,7 @@ fn read_headers(file: &Path) -> Result<Vec<(&'static str, String)>, String> {
     for (number, line) in (1_u32..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
         let header = line.split_once(':').map(|(name, value)| (name.trim(), value.trim()));
         let is_valid = |(name, value): &(&str, &str)| {
-            HeaderName::try_from(*name).is_ok() && HeaderValue::try_from(*value).is_ok()
+            HeaderName::try_from(*name).is_ok() && HeaderValue::from_bytes(value.as_bytes()).is_ok()
         };
         // The line is not quoted, because it may hold a secret.
         let invalid =

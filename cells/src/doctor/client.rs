@@ -96,7 +96,7 @@ impl Client {
         request = request.header(header::HOST, &self.url[Position::BeforeHost..Position::AfterPort]);
         request = request.header(header::USER_AGENT, "Waggle doctor");
         for (name, value) in headers {
-            request = request.header(name, *value);
+            request = request.header(name, value.as_bytes());
         }
         let request = request.body(StreamBody::new(body)).map_err(io::Error::other)?;
 

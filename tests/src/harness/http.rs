@@ -118,7 +118,7 @@ pub async fn send(method: &str, url: &str, headers: &[(&str, &str)], body: Vec<u
         request = request.header("host", host);
     }
     for (name, value) in headers {
-        request = request.header(*name, *value);
+        request = request.header(*name, value.as_bytes());
     }
     let request = request.body(Full::new(Bytes::from(body)))?;
     step(&format!("{method} {url}"), exchange(host, request)).await?

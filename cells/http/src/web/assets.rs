@@ -46,7 +46,7 @@ fn policy(site: &Site) -> HeaderValue {
          media-src {own} blob:; font-src 'self'; connect-src {own} {sockets}; manifest-src 'self'; \
          worker-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
     );
-    HeaderValue::try_from(policy).expect("origins are visible ASCII")
+    HeaderValue::try_from(policy.into_bytes()).expect("origins have no control characters")
 }
 
 /// Returns the media type of a path that may name a file of the bundle. Such a path cannot leave its folder.

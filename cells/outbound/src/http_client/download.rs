@@ -35,7 +35,7 @@ pub(super) async fn get(
         let target = Target::parse(url.as_str())?;
         let mut request = Request::get(&target.url).header(header::HOST, host_header(&target.url));
         for (name, value) in &headers {
-            request = request.header(*name, *value);
+            request = request.header(*name, value.as_bytes());
         }
         let request = request.header(header::USER_AGENT, "Waggle").body(Full::<Bytes>::default());
         let response = Box::pin(client.send(&target, request.map_err(|error| invalid(&error))?)).await;
