@@ -74,7 +74,7 @@ def workspaces(server: Cluster) -> list[Town]:
 
 
 def restart(cluster: Cluster, name: str) -> None:
-    with os.fdopen(os.pidfd_open(cluster.pids[name])) as process:
+    with os.fdopen(machine.pidfd_open(cluster.pids[name])) as process:
         os.kill(cluster.pids[name], signal.SIGTERM)
         select.select([process], [], [], machine.STEP_S)
     if name in cluster.again:

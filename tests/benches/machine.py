@@ -1,4 +1,5 @@
 """What a run asks of the machine: processes it started, their CPU and memory, and who else was busy meanwhile."""
+import ctypes
 import json
 import os
 import resource
@@ -14,6 +15,16 @@ WAGGLE = os.environ.get("WAGGLE") or os.path.join(ROOT, "target", "release", "wa
 TICKS = os.sysconf("SC_CLK_TCK")
 # One step of a run may take this long; then it hangs and the run fails.
 STEP_S = 300
+SYS_PIDFD_OPEN = 434
+
+
+def pidfd_open(pid: int) -> int:
+    """Returns a descriptor that becomes readable when the process has exited."""
+    # Some builds of Python lack os.pidfd_open.
+    descriptor = ctypes.CDLL(None, use_errno=True).syscall(SYS_PIDFD_OPEN, pid, 0)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), f"cannot watch process {pid}")
+    return descriptor
 
 
 def compile_c():

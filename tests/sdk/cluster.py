@@ -9,7 +9,7 @@ import socket
 import socketserver
 import threading
 
-from node import STEP_MAX_S, Node, end
+from node import STEP_MAX_S, Node, end, pidfd_open
 
 NODES = 6
 SPARED = ["node-1", "store", None]
@@ -59,7 +59,7 @@ class Cluster(Node):
             if name in self.again:
                 end(self.again.pop(name))
             else:
-                process = os.pidfd_open(self.pids[name])
+                process = pidfd_open(self.pids[name])
                 os.kill(self.pids[name], signal.SIGKILL)
                 # The process holds its data directory's lock until it has exited.
                 exited, _, _ = select.select([process], [], [], STEP_MAX_S)

@@ -1,6 +1,7 @@
 """A real `waggle serve` process on 127.0.0.1 with a data directory of its own. Only what was started here, by its
 own pid, is ever ended."""
 
+import ctypes
 import json
 import os
 import pathlib
@@ -17,6 +18,16 @@ from concurrent.futures import ThreadPoolExecutor
 STEP_MAX_S = 60
 # Connections to the operator's socket at a time.
 OPERATORS = 16
+SYS_PIDFD_OPEN = 434
+
+
+def pidfd_open(pid: int) -> int:
+    """Returns a descriptor that becomes readable when the process has exited."""
+    # Some builds of Python lack os.pidfd_open.
+    descriptor = ctypes.CDLL(None, use_errno=True).syscall(SYS_PIDFD_OPEN, pid, 0)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), f"cannot watch process {pid}")
+    return descriptor
 
 
 def binary():

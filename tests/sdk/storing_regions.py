@@ -26,7 +26,7 @@ from typing import Any
 from unittest import mock
 
 from machines import wait_for
-from node import STEP_MAX_S, Node, binary, end
+from node import STEP_MAX_S, Node, binary, end, pidfd_open
 from slack_sdk import WebClient
 from slack_sdk.errors import SlackApiError
 
@@ -87,7 +87,7 @@ class Region:
 
     def kill(self) -> None:
         for process in reversed(self.processes):
-            with os.fdopen(os.pidfd_open(process["pid"]), "rb", buffering=0) as handle:
+            with os.fdopen(pidfd_open(process["pid"]), "rb", buffering=0) as handle:
                 os.kill(process["pid"], signal.SIGKILL)
                 assert select.select([handle], [], [], STEP_MAX_S)[0], f"{process['node']} did not exit"
 

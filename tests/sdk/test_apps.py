@@ -93,7 +93,8 @@ class Apps(unittest.TestCase):
 
     def connect(self, heard, acknowledges=lambda request: True):
         """Slack's own client without a framework; what it is told goes into a queue."""
-        client = SocketModeClient(app_token=self.env["SLACK_APP_TOKEN"], web_client=self.bot_web)
+        # Several worker threads could reorder the requests.
+        client = SocketModeClient(app_token=self.env["SLACK_APP_TOKEN"], web_client=self.bot_web, concurrency=1)
 
         def listen(client, request):
             if acknowledges(request):
