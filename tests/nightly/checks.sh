@@ -241,9 +241,9 @@ nightly_check_scenarios() {
   WAGGLE_UNREAD_SEEDS=50 rust_tests unread 'test(slack::inbox::generated::)'
   # Seed 5 crashed a node at the end of its start, and seed 23 lost the account of a member. In seed 10, a notice
   # quoted a scheduled message of a deleted channel. In the last one, a move refused an upload, whose content outlasted
-  # the workspace in the former home.
+  # the workspace in the former home. In seed 4, an upload fails between its file and its message.
   local kept
-  for kept in 5 10 23 155054577993110; do
+  for kept in 4 5 10 23 155054577993110; do
     simulate "surfaces-regions-$kept" --scenario surfaces-regions --seeds "$kept"
   done
   # In these seeds, a message kept the name of a file that was deleted while it was posted.

@@ -114,6 +114,7 @@ impl Client {
             subject,
             sent: self.world.now(),
             file: None,
+            uncertain_upload: None,
             is_refused: true,
             is_lost: false,
         })
@@ -154,9 +155,12 @@ impl Client {
         }
         if call.surface == "files.upload" {
             let parts = json!([call.arguments["content"], call.arguments["filename"]]).to_string();
-            markers::find(&parts).for_each(|number| {
-                self.markers.0[number].file = body["file"]["id"].as_str().map(str::to_owned)
-            });
+            let uncertain_name = call.arguments["filename"].as_str().filter(|_| outcome == Outcome::Unknown);
+            for number in markers::find(&parts) {
+                let marker = &mut self.markers.0[number];
+                marker.file = body["file"]["id"].as_str().map(str::to_owned);
+                marker.uncertain_upload = uncertain_name.map(str::to_owned);
+            }
         }
         if !matches!(call.user.as_str(), "operator" | "visitor") {
             self.transport.peers.deliver(&call.user, &call.surface, Some(began), shown);

@@ -76,6 +76,8 @@ pub(super) struct Fold {
     pub(super) deleted_files: BTreeSet<String>,
     /// The files of deleted messages. They stay with their owners when the channel is deleted.
     pub(super) unshared_files: BTreeSet<String>,
+    /// The names of the files that any message has shared.
+    pub(super) shared_file_names: BTreeSet<String>,
     /// The events that have made each statement about a workspace true or false, in order.
     pub(super) effects: BTreeMap<(String, Statement), Vec<(bool, Origin)>>,
 }
@@ -279,6 +281,9 @@ impl Fold {
             Body::Posted(posted) => {
                 let text = posted.content.as_ref().map_or("", |content| &content.text);
                 self.claim(text, &Subject::Message(id, event.us));
+
+                let files = posted.content.iter().flat_map(|content| &content.files);
+                self.shared_file_names.extend(files.map(|file| file.name.clone()));
             }
             _ => {}
         }

@@ -42,6 +42,8 @@ pub(super) struct Marker {
     pub(super) sent: Duration,
     /// The file whose name or content it is.
     pub(super) file: Option<String>,
+    /// The name of that file, if the outcome of its upload is unknown.
+    pub(super) uncertain_upload: Option<String>,
     /// Whether every call that had it was refused.
     pub(super) is_refused: bool,
     /// Whether it was sent after a backup that has since been restored.
@@ -98,7 +100,9 @@ impl Markers {
         let is_erased = |user: &String| state.users.get(user).is_some_and(|user| user.is_erased);
         let is_deleted = |channel: &String| state.channels.get(channel).is_some_and(|found| found.is_deleted);
         let is_file_gone = |file: &String| fold.deleted_files.contains(file) || is_erased(&marker.author);
-        let is_unshared = marker.file.as_ref().is_some_and(|file| fold.unshared_files.contains(file));
+        // An upload can fail after its file is stored, and before a message shares it.
+        let is_unshared = marker.file.as_ref().is_some_and(|file| fold.unshared_files.contains(file))
+            || marker.uncertain_upload.as_ref().is_some_and(|name| !fold.shared_file_names.contains(name));
         marker.is_lost
             || (state.deleted_workspaces.contains(&marker.workspace) && marker.subject != Subject::Public)
             || marker.file.as_ref().is_some_and(is_file_gone)
