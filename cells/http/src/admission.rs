@@ -49,9 +49,7 @@ impl BoundedCounter {
         Self { now: AtomicUsize::new(0), max }
     }
     fn enter(&self) -> bool {
-        self.now
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |n| (n < self.max).then_some(n + 1))
-            .is_ok()
+        self.now.try_update(Ordering::Relaxed, Ordering::Relaxed, |n| (n < self.max).then_some(n + 1)).is_ok()
     }
     fn leave(&self) {
         self.now.fetch_sub(1, Ordering::Relaxed);

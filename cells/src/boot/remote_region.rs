@@ -98,7 +98,7 @@ impl RemoteDialler {
     pub(super) async fn run(self, mut seeds: Vec<Seed>) {
         let mut listing = DirectoryAnswer::default();
         let mut dialled = PeerTracker::default();
-        for round in 0_usize.. {
+        for round in 0..usize::MAX {
             for Seed { address, node, .. } in std::mem::take(&mut seeds) {
                 if !self.links.is_linked(&node.id) {
                     self.links.dial(&node.id, address);

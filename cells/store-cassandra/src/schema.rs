@@ -263,6 +263,7 @@ impl Database {
     }
 
     /// Runs a statement. The driver's request path is compiled for each type of values, so this hides the type.
+    #[allow(clippy::result_large_err, reason = "the driver defines this error")]
     async fn send(
         &self,
         statement: Statement,

@@ -41,7 +41,7 @@ async fn pause(host: &Host, began: Duration) {
 pub async fn write_deferred_in_steps(host: &Host, engine: &Arc<Engine>) {
     let deadline = host.monotonic() + READ_WAIT_MAX;
     // The read itself applies what is less than a step.
-    for logs in engine.deferred_logs().chunks_exact(STEP_LOGS_MAX) {
+    for logs in engine.deferred_logs().as_chunks::<STEP_LOGS_MAX>().0 {
         let began = host.monotonic();
         if began >= deadline {
             return;

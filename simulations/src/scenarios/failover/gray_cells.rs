@@ -148,7 +148,7 @@ fn start_commands(cluster: &Cluster, number: usize, interval: Duration) {
     cluster.fixture.clients.spawn("commands", async move {
         let create = Operation::CreateWorkspace { name: format!("w{number}"), domain: format!("w{number}") };
         context.execute(log.clone(), Command::system("", create)).await.expect("no fault is active");
-        for person in 0.. {
+        for person in 0..usize::MAX {
             let add = operations::add_user(operations::user(person), format!("p{person}"));
             // The nodes record the outcome, so nothing waits for it here.
             let command = context.router.keyed(Command::system("", add));

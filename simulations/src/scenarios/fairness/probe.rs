@@ -33,7 +33,7 @@ impl Probe {
         let [watcher, typist] = [0, 1].map(|person| probe.connect(node, &tenant.people[person].1));
         let channels = [0, 1].map(|channel| tenant.channels[channel].to_string());
         node.node.context.host.spawn("probe", async move {
-            for round in 0_usize.. {
+            for round in 0..usize::MAX {
                 world.sleep(ROUND).await;
                 // Each new watch is answered with the user's presence, and each change of channel with an indicator.
                 let users = if round.is_multiple_of(2) { vec![typist_id.to_string()] } else { Vec::new() };
