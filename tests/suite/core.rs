@@ -21,6 +21,7 @@ mod passive;
 mod pause_resume;
 mod privacy;
 mod read_costs;
+mod replay_size;
 mod retention;
 mod store_faults;
 mod store_outage;
