@@ -35,7 +35,8 @@ async function launch(script: string, argument: string) {
     ended.then(() => failed(new Error(`${script} ended before it was ready:\n${errors.join("")}`)), failed);
   });
   const stop = async () => {
-    child.kill("SIGKILL");
+    // The script of Keycloak passes this signal on to the server. SIGKILL would leave that running.
+    child.kill("SIGTERM");
     await ended;
   };
   return { url, stop };
