@@ -48,7 +48,9 @@ async fn full_disk_refuses_posts_but_serves_reads_until_space_is_freed() -> Resu
     let patient = node.client(&ada).await?;
     let mut keys = KeyGenerator::default();
     let mut raw = RawSocket::at(&node.base_url, &bob.token).await?;
-    let mut stored = Vec::new();
+    // The store's file may have no free page, so the first post under the limit can already be refused.
+    let mut stored = vec!["before".to_owned()];
+    acked(&patient, &channel, &stored[0]).await?;
     limit_files(node.pid, Some(fs::metadata(store(&node.data))?.len()))?;
     let (text, key, refused) = loop {
         ensure!(stored.len() < POSTS_MAX, "the disk did not become full");
@@ -60,6 +62,7 @@ async fn full_disk_refuses_posts_but_serves_reads_until_space_is_freed() -> Resu
         }
         stored.push(text);
     };
+    println!("the disk was full after {} posts", stored.len());
     assert_eq!((&refused["code"], &refused["state"]), (&json!("service_unavailable"), &json!("not_applied")));
     assert!(refused["retryAfterMs"].as_u64().is_some_and(|ms| ms > 0), "{refused}");
     // A client that keeps retrying is acknowledged once space is available.
