@@ -23,6 +23,7 @@ mod privacy;
 mod read_costs;
 mod replay_size;
 mod retention;
+mod rollback;
 mod store_faults;
 mod store_outage;
 mod ticks;

@@ -1,6 +1,6 @@
 //! A session's behaviour on each tick of its shard's timer.
 
-use super::post_and_receive;
+use super::{ping, post_and_receive};
 use crate::prelude::in_process::*;
 
 #[test]
@@ -26,5 +26,22 @@ fn draining_session_is_served_until_its_drain_time() {
             ann.receive().await;
         }
         post_and_receive(node, &mut ann, &channel, "still here").await;
+    });
+}
+
+#[test]
+fn a_session_that_is_not_behind_gets_pings_but_no_beacon() {
+    LocalNode::run_with(Config { ping_interval_ms: 10, ..LocalNode::config() }, async |node| {
+        node.channel_of("general", &["ann"]).await;
+        let mut ann = node.connect("ann", &[]).await;
+        // A session that waits for the store sends empty beacons, so count only from the end of its start.
+        ping(&mut ann).await;
+        let pings_before = ann.pings;
+        let beacons_before = ann.empty_beacons;
+
+        while ann.pings < pings_before + 3 {
+            ann.receive().await;
+        }
+        assert_eq!(ann.empty_beacons, beacons_before);
     });
 }
