@@ -12,10 +12,13 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const LONG_VERSION: &str = cells_version::version_with_commit!();
 
 /// mimalloc's options for a node.
-const ALLOCATOR_OPTIONS: [(&str, &str); 2] = [
+const ALLOCATOR_OPTIONS: [(&str, &str); 3] = [
     // It takes back what other threads have freed after this many slow allocations. With its default of 10,000, a
     // node's memory keeps growing long after its caches are full.
     ("MIMALLOC_GENERIC_COLLECT", "1000"),
+    // It returns free memory to the system after this many seconds. Until then that memory counts against the node's
+    // limit, which the default of 4 lets a burst exceed.
+    ("MIMALLOC_ARENA_PURGE_MULT", "1"),
     // Some kernels give every process huge pages, which triple the memory of a small node.
     ("MIMALLOC_ALLOW_THP", "0"),
 ];

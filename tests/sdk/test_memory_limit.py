@@ -1,4 +1,4 @@
-"""Large photos and long messages on a node with little memory, and a job that kills its node."""
+"""Large photos, long messages and searches on a node with little memory, and a job that kills its node."""
 
 import contextlib
 import json
@@ -33,11 +33,13 @@ def png(width: int, height: int, shade: int = 0) -> bytes:
     return b"\x89PNG\r\n\x1a\n" + chunk(b"IHDR", head) + chunk(b"IDAT", pixels) + chunk(b"IEND", b"")
 
 
-class SmallNode(HostingTest):
+class LimitedTest(HostingTest):
+    settings: tuple[str, ...] = ()
+
     def setUp(self) -> None:
         """Starts a node that is killed above the limit: by a thread, and also by the kernel if it can."""
         group = self.create_control_group()
-        self.server = self.node(f"node.memory_bytes={LIMIT_BYTES * 7 // 8}", "actors.api_rate_factor=0")
+        self.server = self.node(f"node.memory_bytes={LIMIT_BYTES * 7 // 8}", "actors.api_rate_factor=0", *self.settings)
         if group:
             (group / "cgroup.procs").write_text(str(self.server.process.pid))
         is_over = threading.Event()
@@ -67,6 +69,8 @@ class SmallNode(HostingTest):
                 if int(held[1]) * 1024 > LIMIT_BYTES:
                     self.server.process.kill()
 
+
+class SmallNode(LimitedTest):
     def upload(self, image: bytes) -> dict:
         file = self.web.files_upload_v2(channel=self.channel, filename="photo.png", content=image)["file"]["id"]
         return self.web.files_info(file=file)["file"]
@@ -97,6 +101,26 @@ class SmallNode(HostingTest):
         pages = self.web.conversations_history(channel=self.channel)
         stored = [message for page in pages for message in page["messages"] if message["text"].startswith("long")]
         self.assertEqual(len(stored), outcomes.count("ok"))
+
+
+class SmallNodeWithoutIndex(LimitedTest):
+    settings = ("search.enabled=false",)
+
+    def test_searches_that_read_the_store_take_turns(self) -> None:
+        # The documents of these messages take about 25 MiB in each search that holds them all.
+        for _ in range(100):
+            self.web.chat_postMessage(channel=self.channel, text="notes " * 2500)
+        url = f"{self.server.api_url}search.messages"
+        headers = {"Authorization": f"Bearer {self.web.token}", "Content-Type": "application/x-www-form-urlencoded"}
+
+        def search(_: int) -> int | str:
+            reply = json.loads(fetch(url, "query=note&count=1", headers).text)
+            return reply.get("error") or reply["messages"]["total"]
+
+        with ThreadPoolExecutor(60) as pool:
+            outcomes = list(pool.map(search, range(60)))
+        self.assertLessEqual(set(outcomes), {100, "ratelimited"})
+        self.assertEqual(search(0), 100)
 
 
 class Scanner(socketserver.ThreadingTCPServer):

@@ -19,7 +19,7 @@ use std::sync::Arc;
 /// Maximum number of concurrent reads of changed messages.
 const READS_MAX: usize = 8;
 /// Documents are passed on once they have this many words. A word takes about 56 bytes of memory.
-const HELD_WORDS_MAX: usize = 200_000;
+pub(crate) const HELD_WORDS_MAX: usize = 200_000;
 
 /// The sink that keeps an index up to date.
 pub struct Indexer {
@@ -105,7 +105,7 @@ impl Indexer {
     async fn rebuild(&self, Batch { log, tail, .. }: &Batch) -> Result<(), ConsumerError> {
         let Some(channel) = log.channel.conversation() else { return Ok(()) };
         self.index.remove(log.workspace.clone(), Condition::tag(tag::conversation(channel))).await?;
-        let mut history = History::new(&*self.store, log.clone());
+        let mut history = History::new(&*self.store, log.clone(), HELD_WORDS_MAX);
         while let Some(documents) = history.next(READ_ROWS_MAX).await? {
             let change = |document: Document| change(log, channel, document.us, *tail, Some(document));
             self.index.apply(documents.into_iter().map(change).collect(), Vec::new()).await?;
@@ -254,6 +254,8 @@ async fn documents(
 pub(crate) struct History<'a> {
     store: &'a dyn Store,
     log: LogId,
+    /// A page of documents ends once it has this many words.
+    page_words_max: usize,
     pins: Option<BTreeSet<Micros>>,
     /// The ranges still to read, as (parent or 0 for the conversation, newest timestamp). The last one is next.
     ranges: Vec<(Micros, Micros)>,
@@ -264,8 +266,9 @@ pub(crate) struct History<'a> {
 }
 
 impl<'a> History<'a> {
-    pub(crate) fn new(store: &'a dyn Store, log: LogId) -> Self {
-        Self { store, log, pins: None, ranges: vec![(0, Micros::MAX)], rows: VecDeque::new(), rows_read: 0 }
+    pub(crate) fn new(store: &'a dyn Store, log: LogId, page_words_max: usize) -> Self {
+        let ranges = vec![(0, Micros::MAX)];
+        Self { store, log, page_words_max, pins: None, ranges, rows: VecDeque::new(), rows_read: 0 }
     }
 
     pub(crate) fn is_finished(&self) -> bool {
@@ -288,7 +291,7 @@ impl<'a> History<'a> {
 
         let mut count = 0;
         let mut words = 0;
-        while words < HELD_WORDS_MAX {
+        while words < self.page_words_max {
             if let Some(row) = self.rows.pop_front() {
                 let found = documents(store, log, &[row], self.pins.get_or_insert_default()).await?;
                 words += found.iter().map(|document| document.words.len()).sum::<usize>();

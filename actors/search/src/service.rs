@@ -2,6 +2,7 @@
 //! may be incomplete.
 
 mod scans;
+mod turns;
 
 use crate::condition::Condition;
 use crate::document::{Document, tag};
@@ -17,9 +18,12 @@ use scans::Scan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+use turns::Work;
 
 /// Maximum number of events not yet in the index that one search reads from the logs.
 const UNINDEXED_MAX: u64 = 2000;
+/// A search that reads more of those events needs a turn.
+const UNINDEXED_WITHOUT_TURN_MAX: u64 = 100;
 /// Time after which a search stops waiting for the index and reads the store instead.
 const INDEX_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -200,6 +204,7 @@ impl Indexing {
 
         let mut plan = Plan::default();
         let mut budget = UNINDEXED_MAX;
+        let mut turn = None;
         for (((id, log), cursor), head) in conversations.iter().zip(logs).zip(cursors).zip(heads) {
             let head = head.unwrap_or_default();
             if head.tail == cursor {
@@ -213,6 +218,9 @@ impl Indexing {
                 continue;
             };
             budget -= behind;
+            if turn.is_none() && UNINDEXED_MAX - budget > UNINDEXED_WITHOUT_TURN_MAX {
+                turn = Some(turns::take(context, Work::CatchUp).await?);
+            }
 
             let mut changed = BTreeMap::new();
             let visit = |change: &Change| {
@@ -244,6 +252,7 @@ async fn scan(
         return Ok(false);
     }
 
+    let _turn = turns::take(scope.context, Work::Scan).await?;
     let logs: Vec<LogId> =
         conversations.iter().map(|id| LogId::of_conversation(scope.workspace, id)).collect();
     let heads = scope.context.store.heads(logs.clone()).await?;

@@ -7,7 +7,7 @@
 
 use crate::document::Document;
 use crate::index::Change;
-use crate::indexer::{self, History};
+use crate::indexer::{self, HELD_WORDS_MAX, History};
 use crate::language::Generation;
 use crate::stems::Stems;
 use actors_channel::consumer::Batch;
@@ -24,9 +24,9 @@ use std::time::Duration;
 
 /// Time after which the whole cache is dropped.
 const LIFETIME: Duration = Duration::from_secs(5);
-/// Maximum size of the cache, in words and tags. Each takes about 56 bytes.
+/// Maximum size of the cache, in words and tags. Each takes about 56 bytes. It is less on a node with little memory.
 const SIZE_MAX: usize = 600_000;
-/// Maximum size of one conversation's entry.
+/// Maximum size of one conversation's entry. It shrinks in the same way.
 const ENTRY_SIZE_MAX: usize = 200_000;
 /// The size of an entry or a change without its words.
 const OVERHEAD: usize = 8;
@@ -65,6 +65,8 @@ struct Shared {
     /// The entries and their sizes, by log and generation.
     cache: Mutex<FastCache<(LogId, u64), (Entry, usize)>>,
     stems: Mutex<Stems>,
+    size_max: usize,
+    entry_size_max: usize,
 }
 
 /// The node's extension that holds that state.
@@ -93,8 +95,11 @@ impl<'a> Scan<'a> {
                 host.sleep(LIFETIME).await;
                 current.lock().take();
             });
-            let cache = Mutex::new(FastCache::weighted(SIZE_MAX, |(_, size)| *size));
-            Arc::new(Shared { cache, stems: Mutex::default() })
+
+            let size_max = context.host.memory().scaled(SIZE_MAX);
+            let entry_size_max = context.host.memory().scaled(ENTRY_SIZE_MAX);
+            let cache = Mutex::new(FastCache::weighted(size_max, |(_, size)| *size));
+            Arc::new(Shared { cache, stems: Mutex::default(), size_max, entry_size_max })
         };
         let shared = current.lock().get_or_insert_with(start).clone();
         Self { context, log, generation, shared }
@@ -111,7 +116,7 @@ impl<'a> Scan<'a> {
         let cache = &mut *self.shared.cache.lock();
         let key = (self.log.clone(), self.generation.number);
         cache.remove(&key);
-        if size <= ENTRY_SIZE_MAX && cache.weight() + size <= SIZE_MAX {
+        if size <= self.shared.entry_size_max && cache.weight() + size <= self.shared.size_max {
             cache.insert(key, (entry, size));
         }
     }
@@ -156,7 +161,7 @@ impl<'a> Scan<'a> {
             change.document.iter_mut().for_each(|document| self.add_stems(document));
             visit(&change);
             size += weight(change.document.as_ref());
-            if size <= ENTRY_SIZE_MAX {
+            if size <= self.shared.entry_size_max {
                 changes.insert(change.us, Arc::new(change));
             }
         }
@@ -179,7 +184,9 @@ impl<'a> Scan<'a> {
             return Ok(Coverage { rows: known.coverage.rows.min(rows), ..known.coverage });
         }
 
-        let mut history = History::new(&*self.context.store, self.log.clone());
+        // With no room for a word, the history would never advance.
+        let page_words_max = self.context.host.memory().scaled(HELD_WORDS_MAX).max(1);
+        let mut history = History::new(&*self.context.store, self.log.clone(), page_words_max);
         let mut documents = Vec::new();
         let mut size = OVERHEAD;
         while history.rows_read < rows
@@ -189,7 +196,7 @@ impl<'a> Scan<'a> {
                 self.add_stems(&mut document);
                 visit(&document);
                 size += weight(Some(&document));
-                if size <= ENTRY_SIZE_MAX {
+                if size <= self.shared.entry_size_max {
                     documents.push(document);
                 }
             }
