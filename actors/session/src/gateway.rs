@@ -231,11 +231,16 @@ impl Gateway {
         if self.is_suspended() {
             return Err(Refusal::Unavailable("the node is partitioned from other nodes".into()));
         }
+
         // The permit comes first, because the memory check counts the new session.
-        let Some(permit) = self.0.limiter.try_acquire().filter(|_| self.has_memory_for_session()) else {
-            metrics::counter!("waggle_sessions_refused_total").increment(1);
-            return Err(Refusal::Busy { retry_after_ms: 1000 });
+        let permit = match self.0.limiter.try_acquire() {
+            Some(permit) if self.has_memory_for_session() => permit,
+            _ => {
+                metrics::counter!("waggle_sessions_refused_total").increment(1);
+                return Err(Refusal::Busy { retry_after_ms: 1000 });
+            }
         };
+
         let number = self.0.shard_loads.add_session();
         self.0.active.increment(1.0);
         Ok(SessionPermit {

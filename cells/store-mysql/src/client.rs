@@ -232,8 +232,9 @@ impl Client {
 fn bounds(name: &str) -> Option<(u32, u32)> {
     // A keyspace of one shard may give it any name.
     let (low, high) = name.split_once('-').unwrap_or_default();
-    let number =
-        |text: &str| u32::from_str_radix(&format!("{text:0<4}"), 16).ok().filter(|_| text.len() <= 4);
+    let number = |text: &str| {
+        if text.len() <= 4 { u32::from_str_radix(&format!("{text:0<4}"), 16).ok() } else { None }
+    };
     Some((number(low)?, if high.is_empty() { 1 << 16 } else { number(high)? }))
 }
 

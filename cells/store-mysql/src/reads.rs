@@ -106,7 +106,10 @@ impl<'a> Reads<'a> {
                     return Ok(rows);
                 }
             }
-            let Some(last) = rows.last().filter(|_| !is_last) else { return Ok(rows) };
+            if is_last {
+                return Ok(rows);
+            }
+            let Some(last) = rows.last() else { return Ok(rows) };
 
             let mut rest = range.clone().limit(range.limit - rows.len());
             if range.is_reversed {

@@ -119,7 +119,10 @@ fn host_and_port(text: &str) -> Result<(String, u16), OpenError> {
     let port = if port.is_empty() { Some(DEFAULT_PORT) } else { port.parse().ok() };
     let is_host =
         !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".:_-".contains(&byte));
-    port.filter(|_| is_host).map(|port| (host.to_owned(), port)).ok_or_else(|| invalid(FORM))
+    match port {
+        Some(port) if is_host => Ok((host.to_owned(), port)),
+        _ => Err(invalid(FORM)),
+    }
 }
 
 /// A URL that names authorities has them checked, as in the `mysql` client.

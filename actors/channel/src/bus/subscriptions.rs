@@ -45,12 +45,16 @@ impl Bus {
             return;
         }
         self.end_subscription(&mut all, &log);
-        let Some(key) = Key::try_from(key).ok().filter(|_| self.outbox.push(Request::Subscribe(topic)))
-        else {
-            // If this is lost, the owner only repeats its offer later.
-            let _ = notify(&self.rpc, owner, &log, topic, What::Left(true));
-            return;
+
+        let key = match Key::try_from(key) {
+            Ok(key) if self.outbox.push(Request::Subscribe(topic)) => key,
+            _ => {
+                // If this is lost, the owner only repeats its offer later.
+                let _ = notify(&self.rpc, owner, &log, topic, What::Left(true));
+                return;
+            }
         };
+
         let seal = Seal::new(&[key], BootId(topic));
         all.by_topic
             .insert(topic, Subscription { log: log.clone(), owner: owner.clone(), seal, is_reported: false });

@@ -96,7 +96,7 @@ impl Engine {
         work: impl FnOnce(&mut Tables) -> Result<(T, bool)>,
         outcome: &mut Option<T>,
     ) -> Result<()> {
-        let restarted = self.wal.as_ref().filter(|_| state.progress().position.is_none());
+        let restarted = if state.progress().position.is_none() { self.wal.as_ref() } else { None };
         state.pending().forget_minute(None);
         state.apply(database, if restarted.is_some() { &Needs::All } else { needs })?;
 

@@ -40,8 +40,11 @@ impl RowStore {
         let mut spans = Vec::new();
         for entry in found {
             let slot = entry.name(&Kind::Minutes.all(), |rest| Slot::new(rest.u16()?))?;
-            let ends = entry.numbers().min().zip(entry.numbers().max()).filter(|_| slots.contains(&slot));
-            spans.extend(ends.map(|(oldest, newest)| (slot, oldest..=newest)));
+            if slots.contains(&slot)
+                && let Some((oldest, newest)) = entry.numbers().min().zip(entry.numbers().max())
+            {
+                spans.push((slot, oldest..=newest));
+            }
         }
         Ok(spans)
     }

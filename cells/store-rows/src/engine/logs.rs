@@ -29,8 +29,10 @@ pub(super) fn buckets(log: &LogId, head: &[Entry], found: &[Entry]) -> Result<Ve
     let mut all = Vec::new();
     for (number, entry) in (0..=bucket).rev().zip(found) {
         let BucketRecord { first_seq, first_us, dropped, previous } = entry.open()?;
-        let head = next_head.filter(|_| entry.key == bucket_key(log, number).bytes());
-        let head = head.ok_or_else(|| entry.damaged("the bucket after it is missing"))?;
+        let head = match next_head {
+            Some(head) if entry.key == bucket_key(log, number).bytes() => head,
+            _ => return Err(entry.damaged("the bucket after it is missing")),
+        };
         all.push((number, Bucket { first_seq, first_us, dropped, head }));
         next_head = previous;
     }

@@ -49,11 +49,11 @@ impl RowStore {
     pub(super) async fn read_message(self, log: LogId, us: Micros) -> Result<Option<MessageRow>> {
         let ranges = [View::Message, View::ReplyOf].map(|view| Range::single(&view_of(view, &log).u64(us)));
         let [shown, parent] = self.fetch(ranges).await?;
-        match single(&parent)?.filter(|_| shown.is_empty()) {
-            Some(ReplyOfRow { parent_us }) => {
+        match single(&parent)? {
+            Some(ReplyOfRow { parent_us }) if shown.is_empty() => {
                 self.get(&view_of(View::Thread, &log).u64(parent_us).u64(us)).await
             }
-            None => single(&shown),
+            _ => single(&shown),
         }
     }
 

@@ -58,12 +58,17 @@ impl RowStore {
             while let Some((found, part)) = self.next_step(&mut expired).await? {
                 let mut change = Change::default();
                 change.delete(part);
-                for reply in found.iter().filter(|_| view == View::ReplyOf) {
-                    let thread = view_of(View::Thread, log).u64(reply.open::<ReplyOfRow>()?.parent_us);
-                    change.delete(Range::single(&thread.u64(reply.last_number())));
+                if view == View::ReplyOf {
+                    for reply in &found {
+                        let thread = view_of(View::Thread, log).u64(reply.open::<ReplyOfRow>()?.parent_us);
+                        change.delete(Range::single(&thread.u64(reply.last_number())));
+                    }
                 }
+
                 self.rows.write(change).await?;
-                count += if view == View::Message { found.len() } else { 0 };
+                if view == View::Message {
+                    count += found.len();
+                }
             }
         }
         Ok(count)

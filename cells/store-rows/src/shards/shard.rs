@@ -285,7 +285,7 @@ impl ShardSession {
     /// Returns the time from which the shard has failed. A retired one has not, because others serve its places.
     pub fn failing_since(&self) -> Option<Duration> {
         let status = self.shared.status.lock();
-        status.failing_since.filter(|_| !status.is_retired)
+        if status.is_retired { None } else { status.failing_since }
     }
 
     /// Describes the writer's last failure.

@@ -98,7 +98,9 @@ pub(super) async fn serve(balancer: Arc<LoadBalancer>, stream: TcpStream) {
 
     let parts = connection.into_parts();
     let mut stream = parts.io.into_inner();
-    let Some((upgrade, open)) = client.upgraded.lock().await.take().filter(|_| ended.is_ok()) else {
+    let upgraded = client.upgraded.lock().await.take();
+    let upgraded = if ended.is_ok() { upgraded } else { None };
+    let Some((upgrade, open)) = upgraded else {
         let _ = balancer.host.timeout(CLOSE_TIMEOUT, linger(&mut stream)).await;
         return;
     };
