@@ -3,7 +3,7 @@
 use crate::actions::Action;
 use crate::http::{Http, REPLY_TIMEOUT};
 use crate::page::Page;
-use crate::report::Tally;
+use crate::report::{SHED, Tally};
 use crate::seed::{self, Conversation, Roster};
 use anyhow::{Result, ensure};
 use rand_chacha::ChaCha8Rng;
@@ -251,9 +251,12 @@ impl Office {
         reply
     }
 
+    /// Keeps the first failure for the report. A benchmark may allow shedding, so that must hide no other failure.
     pub fn check(&self, result: Result<()>) {
-        if let Err(error) = result {
-            self.tally.borrow_mut().counts.failure.get_or_insert_with(|| format!("{error:#}"));
+        let Err(error) = result else { return };
+        let kept = &mut self.tally.borrow_mut().counts.failure;
+        if kept.as_ref().is_none_or(|failure| failure.contains(SHED)) {
+            *kept = Some(format!("{error:#}"));
         }
     }
 

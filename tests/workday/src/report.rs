@@ -5,6 +5,9 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// A failure has this text if the server has shed load.
+pub const SHED: &str = "ratelimited";
+
 #[derive(Default, Serialize)]
 pub struct Counts {
     /// The actions that have begun.
@@ -15,7 +18,7 @@ pub struct Counts {
     pub sent: BTreeMap<&'static str, u64>,
     /// The number of frames and responses.
     pub received: u64,
-    /// The first refusal, timeout or lost socket.
+    /// The first refusal, timeout or lost socket. Shed load is reported only if nothing else has failed.
     pub failure: Option<String>,
 }
 

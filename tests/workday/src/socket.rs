@@ -4,20 +4,24 @@ use crate::frames::{Frame, new_key};
 use crate::http::REPLY_TIMEOUT;
 use crate::office::Room;
 use crate::page::Page;
+use crate::report::SHED;
 use anyhow::{Context, Result, anyhow, bail};
 use futures::{SinkExt, StreamExt};
+use hyper::StatusCode;
 use serde_json::{Value, json};
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::{RwLock, mpsc, oneshot};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
-use tokio_tungstenite::tungstenite::{ClientRequestBuilder, Message};
+use tokio_tungstenite::tungstenite::{self, ClientRequestBuilder, Message};
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async_with_config};
 
 const RECONNECT_DELAY: Duration = Duration::from_millis(400);
+const CONNECT_RETRY_DELAY: Duration = Duration::from_secs(1);
+const CONNECT_RETRIES_MAX: usize = 10;
 const WATCHED_USERS: usize = 10;
 const QUEUED_FRAMES_MAX: usize = 1024;
 const READ_BUFFER_BYTES: usize = 2048;
@@ -39,6 +43,11 @@ pub struct Socket {
     cursors: RefCell<HashMap<String, u64>>,
 }
 
+fn is_unavailable(error: &anyhow::Error) -> bool {
+    let Some(tungstenite::Error::Http(response)) = error.downcast_ref() else { return false };
+    response.status() == StatusCode::SERVICE_UNAVAILABLE
+}
+
 impl Page {
     /// Connects to the person's preferred gateway.
     pub async fn connect(&'static self) -> Result<()> {
@@ -56,13 +65,25 @@ impl Page {
         let alone = self.socket.in_use.write().await;
         self.socket.outgoing.take();
         self.office.wait(RECONNECT_DELAY).await;
-        self.connect().await?;
+        self.connect_with_retries().await?;
         drop(alone);
         if self.is_baseline() {
             self.refresh_badges();
             self.api("client.appCommands", &[]).await?;
         }
         Ok(())
+    }
+
+    /// A node whose memory is full refuses a new connection until it has noticed the end of the old one.
+    async fn connect_with_retries(&'static self) -> Result<()> {
+        for _ in 0..CONNECT_RETRIES_MAX {
+            match self.connect().await {
+                Err(error) if is_unavailable(&error) => self.office.check(Err(error.context(SHED))),
+                result => return result,
+            }
+            sleep(CONNECT_RETRY_DELAY).await;
+        }
+        self.connect().await
     }
 
     /// Opens a connection, and returns the port of the preferred gateway.
