@@ -69,6 +69,7 @@ def build_packages(directory: Path, architecture: str, machine: str, glibc: str 
         "cargo": """echo '{"packages": []}'""",
         "strip": 'cp "$4" "$3"',
         "ldd": "true",
+        "ld.so": "true",
         "uname": f"echo {machine}",
         "dpkg": f"echo {architecture}",
     }.items():
