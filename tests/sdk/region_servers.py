@@ -295,7 +295,8 @@ class OutsideServers(Surroundings):
         """Returns the posts that neither region's topic has."""
         jars = run("bash", "-c", 'source "$0/jars.sh" && install_jars "$0/kafka"', SERVERS).decode().strip()
         files = ",".join(map(str, self.folder.glob("region-*/data/waggle-events-[0-9]/*.log")))
-        dump = run("java", "-cp", f"{jars}/*", "kafka.tools.DumpLogSegments", "--print-data-log", "--files", files)
+        reader = "org.apache.kafka.tools.DumpLogSegments"
+        dump = run("java", "-cp", f"{jars}/*", reader, "--print-data-log", "--files", files)
         # In protobuf, a text follows its length.
         return [text for text in self.acknowledged if bytes([len(text)]) + text.encode() not in dump]
 
