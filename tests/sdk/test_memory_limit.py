@@ -104,7 +104,8 @@ class SmallNode(LimitedTest):
 
 
 class SmallNodeWithoutIndex(LimitedTest):
-    settings = ("search.enabled=false",)
+    # A search over cached pages keeps its thread, so only a machine with many threads runs many at once.
+    settings = ("search.enabled=false", "node.workers=32", "node.shards=32")
 
     def test_searches_that_read_the_store_take_turns(self) -> None:
         # The documents of these messages take about 25 MiB in each search that holds them all.
