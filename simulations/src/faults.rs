@@ -63,8 +63,8 @@ pub enum Fault {
         only_syncs: bool,
         for_ms: u64,
     },
-    /// Flips bytes in the store's file at the end of the run. Every log must then be read correctly or reported as
-    /// corrupt.
+    /// Flips bytes and bits in the store's file at the end of the run. Every log must then be read correctly or
+    /// reported as corrupt.
     BitRot { site: usize, flips: usize },
     /// Pauses a machine and later resumes it.
     Pause { site: usize, for_ms: u64 },

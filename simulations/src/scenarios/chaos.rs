@@ -18,11 +18,13 @@ use crate::oracle::Logs;
 use crate::plan::{Plan, generate};
 use crate::scenarios::Settings;
 use crate::world::World;
+use crate::world::disk::SimDisk;
 use crate::world::machine::Crash;
 use crate::world::panics::{ENGINE_MAY_PANIC, PLANNED_PANICS};
 use crate::world::report::{Checked, PLANNED};
 use actors_channel::channel::FOLLOW_UP;
 use cells_store_redb::StorageConfig;
+use cluster::host::Entropy;
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use std::{
     sync::{Arc, atomic::Ordering::Relaxed},
@@ -296,8 +298,8 @@ async fn check_bit_rot(harness: &Harness, logs: &Logs) -> Checked {
         let rng = harness.world.entropy(&format!("rot/{}", site.number));
         site.up().into_iter().for_each(|machine| harness.world.crash(machine, Crash::Power));
         let disk = site.disk();
-        let bytes = disk.bytes().len() as u64;
-        (0..flips).for_each(|_| disk.flip(rng.below(bytes.max(1)) as usize));
+        corrupt(&disk, flips, &rng);
+
         let host = harness.world.boot(site.disk_machine());
         let config = StorageConfig { cache_bytes: 1 << 20, ..StorageConfig::default() };
         let Ok(store) = crate::world::partitions::open_store(host, disk, config) else {
@@ -316,6 +318,33 @@ async fn check_bit_rot(harness: &Harness, logs: &Logs) -> Checked {
         }
     }
     Ok(())
+}
+
+/// Flips this many bytes anywhere, and as many single bits in text.
+///
+/// Most of a file is free space, and a row with a flipped byte can seldom be decoded. Only its checksum reveals a
+/// changed letter.
+fn corrupt(disk: &SimDisk, flips: usize, rng: &Entropy) {
+    const WORD_BYTES: usize = 8;
+    /// A letter stays ASCII if one of these bits changes.
+    const ASCII_BITS: u64 = 7;
+
+    let bytes = disk.bytes();
+    for _ in 0..flips {
+        disk.flip(rng.below(bytes.len().max(1) as u64) as usize);
+    }
+
+    let is_text = |word: &[u8]| word.iter().all(u8::is_ascii_graphic);
+    let words: Vec<usize> = bytes
+        .chunks_exact(WORD_BYTES)
+        .enumerate()
+        .filter(|(_, word)| is_text(word))
+        .map(|(at, _)| at)
+        .collect();
+    for _ in 0..flips.min(words.len()) {
+        let word = words[rng.below(words.len() as u64) as usize];
+        disk.flip_bit(word * WORD_BYTES, rng.below(ASCII_BITS));
+    }
 }
 
 #[cfg(test)]

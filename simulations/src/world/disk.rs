@@ -117,6 +117,11 @@ impl SimDisk {
         self.state().bytes[offset] ^= 0xff;
     }
 
+    /// Like [`Self::flip`], for one of the byte's bits.
+    pub(crate) fn flip_bit(&self, offset: usize, bit: u64) {
+        self.state().bytes[offset] ^= 1 << bit;
+    }
+
     /// Returns the number of changes on a recording disk. The power can be cut after each of them.
     pub fn position(&self) -> usize {
         self.state().undo.len()
