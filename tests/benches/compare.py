@@ -6,6 +6,7 @@ import time
 
 import machine
 from machine import Floor, Meter
+from office import BASELINE
 from rows import Samples, rounded
 from subjects import UNINDEXED, Centrifugo, Members, Nats, Subject, Template, Waggle
 
@@ -46,12 +47,14 @@ class Comparison:
 
         makers = {
             "waggle": lambda: waggle({}),
+            "baseline": lambda: Waggle(settings, self.template(users, members), BASELINE),
             "unindexed": lambda: waggle(UNINDEXED),
             "nats": lambda: Nats(False, users, members),
             "jetstream": lambda: Nats(True, users, members),
             "centrifugo": lambda: Centrifugo(users, members),
         }
-        names = ["waggle", "nats", "centrifugo", *extra]
+        builds = ["waggle", "baseline"] if BASELINE else ["waggle"]
+        names = [*builds, "nats", "centrifugo", *extra]
         return {name: self.stack.enter_context(contextlib.closing(makers[name]())) for name in names}
 
     def add(self, name: str, **figures: float) -> None:
@@ -112,7 +115,7 @@ def small_channels(run: Comparison) -> None:
                     run_load(subject, server, watch, (targets, (4, 0, 2 * users), 1), 10)
                     chat_us, rate = run_load(subject, server, watch, (targets, (4, 0, posts), 1), 10)
                     run.add(name, chat_us=chat_us, chat_per_s=rate)
-            if name in ("waggle", "jetstream"):
+            if name in ("waggle", "baseline", "jetstream"):
                 with subject.start(None) as server, subject.watch(users, range(users), None) as watch:
                     run_load(subject, server, watch, (targets[:32], (1, 0, users), None), 10)
                     _, rate = run_load(subject, server, watch, (targets[:32], (1, 0, posts // 2), None), 10)

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import machine
 import programs
+from deployment import BUILDS
 from rows import Samples
 
 KILLS, LISTENERS = 20, 5000
@@ -15,10 +16,10 @@ VITESS_LISTENERS = 200
 SECONDS = {"s": 1, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
 
 
-def run_kill_test(name: str, **size: str) -> str:
+def run_kill_test(name: str, binary: str = machine.WAGGLE, **size: str) -> str:
     """Returns the test's output. The suite starts the `waggle` in its own directory."""
     with tempfile.TemporaryDirectory(dir=machine.OUT) as folder:
-        Path(folder, "waggle").symlink_to(Path(machine.WAGGLE).absolute())
+        Path(folder, "waggle").symlink_to(Path(binary).absolute())
         suite = shutil.copy(programs.path("WAGGLE_SUITE"), folder)
         return programs.output_of([suite, "--nocapture", name], **size)
 
@@ -48,10 +49,12 @@ def kills(_repeats: int, scale: float) -> Samples:
     """The cluster's kill test, in which each kill is a sample."""
     samples = Samples("kills")
     size = {"WAGGLE_KILLS": str(max(1, int(KILLS * scale))), "WAGGLE_SOCKETS": str(max(1, int(LISTENERS * scale)))}
-    output = run_kill_test("kill::nodes::", **size)
-    for waits in re.findall(r"Kill\(\d+\): (.*)", output):
-        seconds = [float(number) * SECONDS[unit] for number, unit in re.findall(r"([\d.]+)([mµn]?s)", waits)]
-        samples.add(**dict(zip(("any_s", "connected_s", "caught_up_s"), seconds, strict=True)))
+    for build in BUILDS:
+        names = [build.prefix + name for name in ("any_s", "connected_s", "caught_up_s")]
+        output = run_kill_test("kill::nodes::", build.binary, **size)
+        for waits in re.findall(r"Kill\(\d+\): (.*)", output):
+            seconds = [float(number) * SECONDS[unit] for number, unit in re.findall(r"([\d.]+)([mµn]?s)", waits)]
+            samples.add(**dict(zip(names, seconds, strict=True)))
     return samples
 
 

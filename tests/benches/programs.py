@@ -2,12 +2,15 @@
 
 import json
 import os
+import shutil
 import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
 import machine
 
+# The commit of the last release, beside which the headline figures are published.
+LAST_RELEASE = "c327551f"
 # Each build has its arguments, and the variable and Cargo target of each of its programs.
 BUILDS = {
     "--release -p cells": {
@@ -15,6 +18,8 @@ BUILDS = {
         "WAGGLE_OLD_LOGS": "--example=old_logs",
     },
     "--release -p tests-workday": {"WAGGLE_WORKDAY": "--bin=workday"},
+    # cells/package/build packages this binary.
+    "--profile dist -p cells --features vendored-openssl": {"WAGGLE_DIST": "--bin=waggle"},
     # These plan, fill a store or drive a test. In the build above, the simulator that they depend on would enable
     # Tokio's test clock in the measured binary.
     "--workspace --examples": {
@@ -37,6 +42,24 @@ def build(variables: Iterable[str]) -> None:
         artifacts = [message for message in map(json.loads, output.splitlines()) if message.get("executable")]
         built = {"--{kind[0]}={name}".format(**artifact["target"]): artifact["executable"] for artifact in artifacts}
         os.environ.update({variable: built[target] for target, variable in wanted.items()})
+
+
+def last_release() -> str:
+    """Returns a release build of the last release, which it builds from the repository's history if necessary."""
+    binary = Path(machine.OUT, f"waggle-{LAST_RELEASE}")
+    if binary.exists():
+        return str(binary)
+
+    source = Path(machine.OUT, f"source-{LAST_RELEASE}")
+    source.mkdir(parents=True, exist_ok=True)
+    archive = subprocess.check_output(["git", "archive", LAST_RELEASE], cwd=machine.ROOT)
+    subprocess.run(["tar", "--extract"], input=archive, cwd=source, check=True)
+
+    command = ["cargo", "build", "--locked", "--release", "-p", "cells", "--bin=waggle", "--target-dir=target"]
+    subprocess.run(command, cwd=source, check=True)
+    (source / "target/release/waggle").rename(binary)
+    shutil.rmtree(source)
+    return str(binary)
 
 
 def path(variable: str) -> str:

@@ -9,6 +9,7 @@
 | `A, B` | Both, with a slash between them |
 | `origins` | A table of each benchmark's build and machine |
 | `NAME.processor` | The processor on which that benchmark ran |
+| `NAME.baseline` | The version and commit of the release that it also measured |
 | `FIGURE <= 4`, `FIGURE >= 4` | In targets.txt: a `Comparison` of the median |
 
 A template's expression uses one benchmark. pages/figures.json keeps its text, until that benchmark is measured again.
@@ -33,7 +34,7 @@ PAGES = {
 }
 TEMPLATES = {page: (HERE / f"pages/{name}.md.in").read_text() for name, page in PAGES.items()}
 EXPRESSION = re.compile(r"\{\{(.+?)\}\}")
-ORIGIN = re.compile(r"origins|[a-z_]+\.processor")
+ORIGIN = re.compile(r"origins|[a-z_]+\.(processor|baseline)")
 FIGURES = "tests/benches/pages/figures.json"
 NOT_MEASURED = "not measured"
 # The samples of each figure of a benchmark.
@@ -62,6 +63,8 @@ def benchmark_of(expression: str) -> str:
 EXPRESSIONS = [found for found in EXPRESSION.findall("".join(TEMPLATES.values())) if not ORIGIN.fullmatch(found)]
 # The benchmarks that the templates use, in the order of their first use.
 BENCHMARKS = list(dict.fromkeys(map(benchmark_of, EXPRESSIONS)))
+# Those of which the templates also show the last release's figures.
+WITH_BASELINE = {benchmark_of(expression) for expression in EXPRESSIONS if ".baseline" in expression}
 
 
 def number(value: float) -> str:
@@ -185,7 +188,9 @@ def render(template: str, published: dict[str, Published]) -> str:
     known = {used: text for benchmark in published.values() for used, text in benchmark["texts"].items()}
     known["origins"] = origins(published)
     for name, benchmark in published.items():
-        known[f"{name.replace('-', '_')}.processor"] = processor(benchmark["origin"]["machine"])
+        prefix = name.replace("-", "_")
+        known[f"{prefix}.processor"] = processor(benchmark["origin"]["machine"])
+        known[f"{prefix}.baseline"] = benchmark["origin"].get("baseline", NOT_MEASURED)
 
     return EXPRESSION.sub(lambda found: known.get(found[1], NOT_MEASURED), template)
 

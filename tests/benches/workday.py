@@ -21,8 +21,10 @@ from pathlib import Path
 
 import latency
 import machine
+import programs
 from deployment import (
     BUILDS,
+    CURRENT,
     Build,
     Deployment,
     Figures,
@@ -83,10 +85,12 @@ def at_rest(deployment: Deployment) -> Figures:
 
 
 @contextlib.contextmanager
-def each_build(start: Callable[[Build], contextlib.AbstractContextManager]) -> Iterator[dict[str, Deployment]]:
+def each_build(
+    start: Callable[[Build], contextlib.AbstractContextManager], builds: list[Build] = BUILDS
+) -> Iterator[dict[str, Deployment]]:
     """Yields a warm deployment of each build, by its prefix. While one is measured, the other is idle."""
     with contextlib.ExitStack() as stack:
-        deployments = {build.prefix: stack.enter_context(start(build)) for build in BUILDS}
+        deployments = {build.prefix: stack.enter_context(start(build)) for build in builds}
         for deployment in deployments.values():
             deployment.warm_up(SECONDS)
         yield deployments
@@ -175,6 +179,16 @@ def embedded(repeats: int, scale: float) -> Samples:
     with young_node(seed) as young:
         day = functools.partial(phase, young, DAY, SECONDS / 2, BUSY_SPEED)
         measure_growth(samples, young, lambda: factor * row_bytes(young.server), day)
+    return samples
+
+
+def of_builds(repeats: int, scale: float) -> Samples:
+    """The day of one node with the packages' binary, beside that of the other builds."""
+    samples = Samples("workday-builds")
+    seed = Seed(scale)
+    dist = Build(programs.path("WAGGLE_DIST"), CURRENT.client, "dist.")
+    with each_build(lambda build: one_node(seed, build, {}), [*BUILDS, dist]) as deployments:
+        measure_days(samples, deployments, repeats, is_whole=seed.people >= WHOLE_CYCLE_PEOPLE_MIN)
     return samples
 
 
@@ -278,4 +292,4 @@ def limit(repeats: int, scale: float) -> Samples:
 
 
 ROWS = {"workday": embedded, "workday-cluster": in_cluster, "workday-cassandra": on_cassandra}
-ROWS |= {"workday-limit": limit}
+ROWS |= {"workday-limit": limit, "workday-builds": of_builds}

@@ -23,6 +23,8 @@ SAMPLES = {"ms": [3, 1, 2], "rate.ours": [4000, 6000, 9000], "rate.peer": [2000,
 RISES = {"day.waggle_us": [9], "alone.waggle_us": [2], "day.database_us": [4], "alone.database_us": [1]}
 RISES |= {f"{load}.{name}": [5000] for load in ("day", "alone") for name in ("low_per_s", "high_per_s", "total_us")}
 RISES |= {"day.fixed_cores": [14], "idle_cores": [1], "processes": [7]}
+WAITS = {"any_s": [400], "connected_s": [400], "caught_up_s": [1]}
+WAITS |= {f"baseline.{name}": [7] for name in WAITS}
 MACHINE = render.load()["costs"]["origin"]["machine"]
 COSTS = "cells/capacity/src/measured.rs"
 IDENTITY = {"binary": "1", "profile": "dist", "machine": MACHINE, "host": "a", "scale": 1, "repeats": 3}
@@ -49,6 +51,12 @@ class Templates(unittest.TestCase):
         origin = {"commit": "abc", "profile": "dist", "machine": "Intel(R) Xeon(R) Processor @ 2.00GHz, 2 cores"}
         text = render.render("{{a_b.processor}}", {"a-b": {"origin": origin, "texts": {}}})
         self.assertEqual(text, "Intel Xeon @ 2.00GHz")
+
+    def test_the_last_release_is_measured_only_where_the_pages_show_it(self) -> None:
+        baseline_of = runpy.run_path(str(BENCHES / "publish"))["baseline_of"]
+        with mock.patch.dict("os.environ", WAGGLE_BASELINE="old"):
+            compared = [name for name in render.BENCHMARKS if baseline_of(name) == "old"]
+        self.assertCountEqual(compared, ["compare", "kills", "workday-builds", "workday-limit"])
 
     def test_an_unknown_figure_is_an_error(self) -> None:
         with self.assertRaisesRegex(ValueError, r"a_b\.rate\.other"):
@@ -172,7 +180,7 @@ class SavedSamples(unittest.TestCase):
     def publish(self, common: dict = IDENTITY, **difference: str) -> tuple[subprocess.CompletedProcess, pathlib.Path]:
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name, identity, figures in [
-            ("kills", common | difference, {"any_s": [400], "connected_s": [400], "caught_up_s": [1]}),
+            ("kills", common | difference, WAITS),
             ("workday-rates", common, RISES),
         ]:
             record = {"identity": identity, "commit": "abc", "figures": figures}
