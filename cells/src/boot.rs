@@ -261,8 +261,9 @@ async fn open_stores(
 
     let mut store = None;
     if database.is_none() && config.node.has_role("store") {
-        // A new store is no rehearsal, and is not created for a node that cannot start.
         if !data.join(STORE_FILE).exists() {
+            database::check_no_cluster_store_is_overlooked(data)?;
+            // A new store is no rehearsal, and is not created for a node that cannot start.
             files::open_for_node(host, config, network, data).await?;
         }
         store = Some(open_store(host, directory, config.storage.clone()).await?);

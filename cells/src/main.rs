@@ -26,9 +26,20 @@ const ALLOCATOR_OPTIONS: [(&str, &str); 3] = [
 fn main() -> ExitCode {
     restart_with_allocator_options();
     parse_arguments().run().unwrap_or_else(|error| {
-        eprintln!("waggle: {error:#}");
+        eprintln!("waggle: {}", with_causes(&error));
         ExitCode::FAILURE
     })
+}
+
+/// Joins an error and its causes. Some errors already include their cause, which is then not repeated.
+fn with_causes(error: &anyhow::Error) -> String {
+    let mut text = error.to_string();
+    for cause in error.chain().skip(1).map(ToString::to_string) {
+        if !text.contains(&cause) {
+            text = format!("{text}: {cause}");
+        }
+    }
+    text
 }
 
 /// Replaces a node's process with one that has the options, unless they are set. mimalloc reads its environment before

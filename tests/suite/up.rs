@@ -212,7 +212,40 @@ async fn up_refuses_to_shadow_a_standalone_store() -> Result<()> {
     let data = node.data.clone();
     assert_eq!(node.stop().await?, 0);
     let refused = Node::serve(serve_options(&[]).up(NODES).on(data.clone())).await;
-    assert_refused(refused, &["is the store of a standalone node", "store/store.redb"]);
+    assert_refused(refused, &["is the store of a standalone node", "store/store.redb", "store.redb.wal"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_missing_write_ahead_log_is_explained_once() -> Result<()> {
+    let data = Node::serve(serve_options(&[])).await?.kill().await?;
+    fs::remove_file(data.path().join("store.redb.wal"))?;
+
+    let refused = Node::serve(serve_options(&[]).on(data)).await;
+    let message = assert_refused(refused, &["cannot open the store"]);
+    assert_eq!(message.matches("Put it back").count(), 1, "{message}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn no_standalone_store_is_created_beside_that_of_up_or_moved_over_it() -> Result<()> {
+    let cluster = Node::serve(serve_options(&[]).up(1)).await?;
+    let data = cluster.data.clone();
+    assert_eq!(cluster.stop().await?, 0);
+
+    let refused = Node::serve(serve_options(&[]).on(data.clone())).await;
+    assert_refused(refused, &["store/store.redb is the store of a local cluster"]);
+    let stray = data.path().join("store.redb");
+    assert!(!stray.exists());
+
+    // Earlier releases created this file.
+    fs::write(&stray, "")?;
+    let refused = Node::serve(serve_options(&[]).up(1).on(data.clone())).await;
+    let message = assert_refused(refused, &["the cluster has its own", "store.redb* to a new directory"]);
+    assert!(!message.contains("move the file to"), "{message}");
+
+    fs::remove_file(stray)?;
+    assert_eq!(Node::serve(serve_options(&[]).up(1).on(data)).await?.stop().await?, 0);
     Ok(())
 }
 

@@ -8,6 +8,7 @@ use actors_store::identity::StoreIdentity;
 use actors_store::rollback::Rollback;
 use actors_store::{Store, StoreError};
 use cells_config::{DatabaseConfig, Settings};
+use cells_data::backup::up_store_folder;
 use cells_data::database::{Findings, OpenDatabase};
 use cells_data::store_identity;
 use cells_machine::data_directory::DirectoryError;
@@ -15,6 +16,7 @@ use cells_machine::database_marker::DatabaseMarker;
 use cells_store_redb::{OpenError, RedbStore, SharedClaims};
 use cluster::host::Host;
 use cluster::ownership::claims::Claims;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -78,6 +80,21 @@ fn check_no_database_is_forgotten(config: &Settings) -> Result<(), DirectoryErro
         return Err(DirectoryError::Unusable(data.clone(), marker.refusal()));
     }
     Ok(())
+}
+
+/// Fails if the directory is that of `waggle up`. A new store beside the cluster's would look as if its data were lost.
+pub(super) fn check_no_cluster_store_is_overlooked(data: &Path) -> Result<(), DirectoryError> {
+    let file = up_store_folder(data).join(STORE_FILE);
+    if !file.exists() {
+        return Ok(());
+    }
+
+    let why = format!(
+        "{} is the store of a local cluster, and was left unchanged. Start that with `waggle up`, or give this node \
+         its own --data",
+        file.display()
+    );
+    Err(DirectoryError::Unusable(data.to_owned(), std::io::Error::other(why)))
 }
 
 /// Keeps saving the node's latest writes, and keeps its health informed of the database's unsafe settings.

@@ -4,7 +4,7 @@
 use super::metrics_address::{METRICS_SETTING, metrics_address};
 use super::topology::{LocalNode, STORE_CELL, Topology, region_name};
 use cells_config::{Bootstrap, OWN_URL, ROLES};
-use cells_machine::data_directory::check_no_restore_is_unfinished;
+use cells_machine::data_directory::{STORE_FILE, check_no_restore_is_unfinished};
 use cells_machine::database_marker::DatabaseMarker;
 use cells_telemetry::ready::NodeReady;
 use cells_transport::credentials::folder;
@@ -29,8 +29,6 @@ pub(super) const STORE: &str = "store";
 const FIRST_NODE: &str = "node-1";
 /// The folder for file contents, shared by all nodes.
 const FILES: &str = "files";
-/// The store file of a standalone node, as created by `waggle serve`.
-const STANDALONE_STORE_FILE: &str = "store.redb";
 /// Validity of the certificates, which are reissued at each start.
 pub(super) const CERTIFICATE_DAYS: u32 = 365;
 /// Name of the configuration file in each node's folder.
@@ -66,8 +64,9 @@ pub enum PlanError {
     File(PathBuf, io::Error),
     /// The data directory holds a standalone node's store.
     #[error(
-        "{0} is the store of a standalone node (`waggle serve`); to use it in a cluster, stop that node and \
-         move the file to {1}"
+        "{0} is the store of a standalone node (`waggle serve`). Give the cluster its own --data. Or, to use that \
+         store in the cluster, stop the node, and move the file to {1} in a new folder, together with store.redb.wal \
+         if that exists"
     )]
     Alone(PathBuf, PathBuf),
     /// A generated node name is invalid.
@@ -104,6 +103,26 @@ pub(super) struct ClusterPlan {
     addresses: RegionAddresses,
 }
 
+/// Fails if `waggle serve` has a store in the data directory. `store_file` is where the cluster keeps its own.
+fn check_no_standalone_store(root: &Path, store_file: &Path) -> Result<(), PlanError> {
+    let alone = root.join(STORE_FILE);
+    if !alone.exists() {
+        return Ok(());
+    }
+    // The advice to move the file is only safe if it replaces nothing.
+    if !store_file.exists() {
+        return Err(PlanError::Alone(alone, store_file.to_owned()));
+    }
+
+    let why = format!(
+        "this is the store of a standalone node (`waggle serve`), and the cluster has its own in {}. Neither was \
+         changed. To start the cluster, move the files {}* to a new directory",
+        store_file.display(),
+        alone.display()
+    );
+    Err(PlanError::File(alone, io::Error::other(why)))
+}
+
 impl ClusterPlan {
     /// Creates the CA if there is none, issues the node certificates, and writes the store's configuration.
     pub(super) fn make(
@@ -113,15 +132,15 @@ impl ClusterPlan {
         addresses: RegionAddresses,
         now: Micros,
     ) -> Result<Self, PlanError> {
-        let alone = root.join(STANDALONE_STORE_FILE);
-        let moved = root.join(STORE).join(STANDALONE_STORE_FILE);
-        if alone.exists() && topology.any_database().is_none() {
-            return Err(PlanError::Alone(alone, moved));
+        let store = topology.process_name(STORE);
+        let store_file = root.join(&store).join(STORE_FILE);
+        if topology.any_database().is_none() {
+            check_no_standalone_store(root, &store_file)?;
         }
-        if !moved.exists() {
+        if !store_file.exists() {
             check_no_restore_is_unfinished(root).map_err(|why| PlanError::File(root.to_owned(), why))?;
         }
-        let store = topology.process_name(STORE);
+
         let first_node = root.join(topology.process_name(FIRST_NODE));
         if topology.any_database().is_none()
             && let Some(marker) = DatabaseMarker::find(root).or_else(|| DatabaseMarker::read(&first_node))
