@@ -115,6 +115,7 @@ class Standalone(machines.Machines):
         self.assertEqual(self.build("one"), "old")
         self.posted.pop()
         self.post("one")
+        self.assertIn("the store went back in time", self.operate("one", "cluster health"))
 
     @runs("production-cassandra", "Cell weights")
     def test_the_weights_are_replaced_by_a_rename(self, change: list[str]) -> None:

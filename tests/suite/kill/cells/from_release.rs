@@ -183,6 +183,58 @@ async fn sixth_release_on_postgres_is_upgraded_cell_by_cell() -> Result<()> {
     Box::pin(verify_on_postgres(traffic, cells, &url)).await
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn upgraded_cluster_returns_to_the_sixth_release_with_its_data() -> Result<()> {
+    let mut cells = Node::balanced(released_cells(SIXTH_RELEASE)?).await?;
+    let traffic = Box::pin(Traffic::start(&cells, false)).await?;
+    Box::pin(upgrade_store(&mut cells, &traffic)).await?;
+    Box::pin(upgrade_and_return(&mut cells, &traffic)).await?;
+
+    cells.stop_node("store").await?;
+    start_sixth_release(&mut cells, "store").await?;
+    cells.until_healthy().await?;
+    traffic.served().await?;
+    Box::pin(traffic.verify(cells)).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn upgraded_cluster_on_postgres_returns_to_the_sixth_release_with_its_data() -> Result<()> {
+    let server = Postgres::start(None)?;
+    let url = url_of(&[&server]);
+    let mut cells = Node::balanced(released_cells(SIXTH_RELEASE)?.args(&["--store", &url])).await?;
+    let traffic = Box::pin(Traffic::start(&cells, false)).await?;
+
+    Box::pin(upgrade_and_return(&mut cells, &traffic)).await?;
+    Box::pin(verify_on_postgres(traffic, cells, &url)).await
+}
+
+/// Upgrades all cells, and then gives each of them the sixth release again.
+async fn upgrade_and_return(cells: &mut Node, traffic: &Traffic) -> Result<()> {
+    for cell in CELLS {
+        traffic.during(&format!("upgrade of {cell}"), Box::pin(upgrade_cell(cells, cell))).await?;
+        cells.until_healthy().await?;
+    }
+
+    for cell in CELLS {
+        let rollback = async {
+            drain(cells, cell).await?;
+            for member in cells.members_of(cell) {
+                cells.stop_node(&member.name).await?;
+                start_sixth_release(cells, &member.name).await?;
+            }
+            undrain(cells, cell).await
+        };
+        traffic.during(&format!("rollback of {cell}"), Box::pin(rollback)).await?;
+        cells.until_healthy().await?;
+    }
+    Ok(())
+}
+
+async fn start_sixth_release(cells: &mut Node, name: &str) -> Result<()> {
+    let options = ServeOptions { program: Some(released_binary(SIXTH_RELEASE)?), ..cells.again(name) };
+    cells.start_nodes(vec![options]).await
+}
+
 /// Verifies the traffic, and that no node took the upgrade for a store that went back in time.
 async fn verify_on_postgres(traffic: Traffic, cells: Node, url: &str) -> Result<()> {
     let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 1 })?;
