@@ -127,8 +127,9 @@ pub async fn find_workspace(context: &Context, name: &str) -> Result<Option<Work
     }
     let named = context.store.workspaces_named(name).await?;
     let exact = named.iter().find(|(_, row)| row.name == name);
-    let found = exact.or_else(|| named.iter().find(|(_, row)| row.domain.eq_ignore_ascii_case(name)));
-    Ok(found.map(|(id, _)| id.clone()))
+    let by_domain = named.iter().find(|(_, row)| row.domain.eq_ignore_ascii_case(name));
+    let in_another_case = named.first();
+    Ok(exact.or(by_domain).or(in_another_case).map(|(id, _)| id.clone()))
 }
 
 /// Finds a person by folded name or email address.

@@ -47,7 +47,7 @@ pub async fn bootstrap(context: &Context) -> Result<Option<Bootstrap>, AdminErro
     let store = actors_store::live::with_deleted(&*context.store);
     let workspace = match &store.workspace_page(None, 2).await?.rows[..] {
         [] if regions::is_in_use(context, NAME).await? => return Ok(None),
-        [] => create_workspace(context, NAME, first_id(context)).await?,
+        [] => create_workspace(context, NAME, NAME.to_owned(), first_id(context)).await?,
         [(id, _)] if context.router.require_home(id).await.is_err() => return Ok(None),
         [(id, row)] if row.name == NAME => id.clone(),
         _ => return Ok(None),

@@ -296,22 +296,15 @@ impl Rename {
             return usage("name must not be blank or contain control characters");
         }
 
-        // People and operators find a workspace by its id, name or domain, so none may lead to another one.
-        let domain = if self.keep_domain {
-            context.store.workspace(&workspace).await?.unwrap_or_default().domain
-        } else {
-            crate::workspaces::domain(&name)
-        };
+        // A name without ASCII letters or digits gives no domain, so the present one stays.
+        let mut domain = crate::workspaces::domain(&name);
+        if self.keep_domain || domain.is_empty() {
+            domain = context.store.workspace(&workspace).await?.unwrap_or_default().domain;
+        }
         for text in [&name, &domain] {
-            if text.is_empty() {
-                continue;
-            }
-            let with_id = workspaces::with_id(context, &text.to_uppercase()).await?;
-            let named = context.store.workspaces_named(text).await?;
-            if named.iter().map(|(id, _)| id).chain(&with_id).any(|id| *id != workspace) {
+            if !text.is_empty() && crate::workspaces::is_taken(context, text, Some(&workspace)).await? {
                 return Err(Refusal::Named(code::NAME_TAKEN).into());
             }
-            crate::regions::check_name(context, text).await?;
         }
 
         settings::put(context, &workspace, WORKSPACE_NAME_ITEM_ID, json!({ "name": name, "domain": domain }))

@@ -21,8 +21,16 @@ pub async fn workspace(context: &Context, name: &str) -> Result<WorkspaceId, Adm
         return Ok(id);
     }
     let named = context.store.workspaces_named(name).await?;
-    let found = named.iter().find(|(_, row)| row.name == name || row.domain == name);
-    found.map(|(id, _)| id.clone()).ok_or_else(|| unknown("workspace", name))
+    let found: Vec<_> = named.into_iter().filter(|(_, row)| row.name == name || row.domain == name).collect();
+    match &found[..] {
+        [] => Err(unknown("workspace", name)),
+        [(id, _)] => Ok(id.clone()),
+        // Up to 0.4.0, a new workspace could get another one's domain.
+        _ => usage(format!(
+            "several workspaces have the name or domain {name:?}; nothing was changed. Give an id from \
+             `waggle admin workspace list`, and rename one of them"
+        )),
+    }
 }
 
 /// Finds a user by id or handle.

@@ -1,7 +1,7 @@
 //! What the commands of this crate need from other storing regions. A node without peer regions has no [`Directory`].
 
 use crate::AdminError;
-use crate::workspaces::create_workspace;
+use crate::workspaces::{self, create_workspace, is_taken};
 use actors_context::Context;
 use actors_store::StoreError;
 use cluster::node::RegionId;
@@ -62,10 +62,10 @@ pub async fn workspace_of_token(context: &Context, key: &str) -> Result<Option<W
     Ok(found.and_then(|(_, row)| WorkspaceId::parse(&row.workspace).ok()))
 }
 
-/// Refuses a name that leads to a workspace of another region.
-pub(crate) async fn check_name(context: &Context, name: &str) -> Result<(), Refusal> {
-    let Some(directory) = directory(context) else { return Ok(()) };
-    directory.find_in_peers(name).await.map_or(Ok(()), |_| Err(Refusal::Named(code::NAME_TAKEN)))
+/// Returns whether a name leads to a workspace of another region.
+pub(crate) async fn is_known_to_peers(context: &Context, name: &str) -> bool {
+    let Some(directory) = directory(context) else { return false };
+    directory.find_in_peers(name).await.is_some()
 }
 
 /// Returns whether an empty store belongs to an installation that is in use, as after its last workspace has moved.
@@ -82,9 +82,14 @@ pub(crate) async fn apply_default(context: &Context, id: &WorkspaceId) -> Result
 /// Creates a workspace in this region, unless its name is taken in any reachable one.
 #[cluster::boxed]
 pub async fn create_here(context: &Context, name: &str, id: &WorkspaceId) -> Result<(), AdminError> {
-    if context.store.workspaces_named(name).await?.iter().any(|(_, row)| row.name == name) {
+    if is_taken(context, name, None).await? {
         return Err(Refusal::Named(code::NAME_TAKEN).into());
     }
-    check_name(context, name).await?;
-    create_workspace(context, name, id.clone()).await.map(drop)
+
+    // Names that differ only outside ASCII letters and digits have the same domain, or none.
+    let mut domain = workspaces::domain(name);
+    if domain.is_empty() || (domain != name && is_taken(context, &domain, None).await?) {
+        domain = id.to_string().to_lowercase();
+    }
+    create_workspace(context, name, domain, id.clone()).await.map(drop)
 }

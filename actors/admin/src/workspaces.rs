@@ -8,7 +8,7 @@ use actors_channel::channel::load;
 use actors_context::Context;
 use actors_context::workspaces;
 use actors_model::command::{Command as LogCommand, Operation};
-use actors_store::READ_ROWS_MAX;
+use actors_store::{READ_ROWS_MAX, StoreError};
 use cluster::ownership::slots::BLOCKS;
 use proto::id::{Spread, WorkspaceId};
 use proto::v1::WorkspaceRow;
@@ -235,15 +235,32 @@ struct Counted {
 pub(crate) async fn create_workspace(
     context: &Context,
     name: &str,
+    domain: String,
     id: WorkspaceId,
 ) -> Result<WorkspaceId, AdminError> {
     regions::apply_default(context, &id).await?;
-    let verb = Operation::CreateWorkspace { name: name.to_owned(), domain: domain(name) };
+    let verb = Operation::CreateWorkspace { name: name.to_owned(), domain };
     let create = context.execute(Context::workspace(&id), LogCommand::system("", verb));
     actors_retention::create_workspace(context, &id, Box::pin(create)).await?;
     // An operator may have changed the default meanwhile, without finding this workspace.
     regions::apply_default(context, &id).await?;
     Ok(id)
+}
+
+/// Returns whether a text is the id, name or domain of a workspace other than `own`, in any reachable region. People
+/// and operators find a workspace by each of these, so a new name or domain must not be one.
+#[cluster::boxed]
+pub(crate) async fn is_taken(
+    context: &Context,
+    text: &str,
+    own: Option<&WorkspaceId>,
+) -> Result<bool, StoreError> {
+    let with_id = workspaces::with_id(context, &text.to_uppercase()).await?;
+    let named = context.store.workspaces_named(text).await?;
+    if named.iter().map(|(id, _)| id).chain(&with_id).any(|id| Some(id) != own) {
+        return Ok(true);
+    }
+    Ok(regions::is_known_to_peers(context, text).await)
 }
 
 /// Derives a URL-safe domain from a name: lower-case letters, digits and dashes.

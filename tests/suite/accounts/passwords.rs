@@ -48,6 +48,28 @@ async fn a_password_signs_in_and_changing_it_ends_the_other_sessions() -> Result
 }
 
 #[tokio::test]
+async fn a_new_workspace_takes_no_name_by_which_people_sign_in() -> Result<()> {
+    let node = Node::start().await?;
+    let mut ann = member(&node, "ann").await?;
+    ann.ok("password", json!({ "password": PASSWORD })).await?;
+    node.admin(&["workspace", "rename", "--workspace", "demo", "Команда"]).await?;
+
+    for name in ["demo", "Demo", "команда"] {
+        assert_refused(node.admin(&["workspace", "create", name]).await, &["name_taken"]);
+    }
+    for name in ["Demo!", "株式会社"] {
+        let id = node.admin(&["workspace", "create", name]).await?.trim().to_lowercase();
+        let listed = node.admin(&["workspace", "list"]).await?;
+        assert!(listed.lines().any(|line| line.contains(name) && line.contains(&id)), "{listed}");
+    }
+
+    for workspace in ["demo", "DEMO", "Команда", "команда"] {
+        ann.ok("signin", json!({ "workspace": workspace, "name": "ann", "password": PASSWORD })).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn failures_and_limits_are_the_same_with_and_without_an_account() -> Result<()> {
     let node = Node::start().await?;
     for name in ["ann", "gone"] {
