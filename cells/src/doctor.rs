@@ -79,7 +79,8 @@ impl Surroundings {
                 CHECK,
                 format!("cannot use the mail server: {why}"),
                 "Check notifications.smtp_url, the user and the password, and that this machine may connect to that \
-                 port. Port 465 needs smtps://, and port 587 smtp:// with ?tls=required. Then restart the node",
+                 port and trusts the server's CA. Port 465 needs smtps://, and port 587 smtp:// with ?tls=required. \
+                 Then restart the node",
             ),
         }
     }

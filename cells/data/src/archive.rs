@@ -35,7 +35,7 @@ pub enum ArchiveError {
     #[error("{0}")]
     File(#[from] io::Error),
     /// The file is not a ZIP archive, or it is damaged.
-    #[error("invalid ZIP archive: {0}")]
+    #[error("invalid ZIP archive: it is incomplete, damaged or another kind of file ({0})")]
     Zip(#[from] zip::result::ZipError),
     /// The ZIP archive contains no export of Slack or Mattermost.
     #[error(

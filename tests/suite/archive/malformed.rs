@@ -13,6 +13,9 @@ async fn rejects_invalid_archives_with_specific_errors() -> Result<()> {
     write(&file, [("readme.txt", b"hello".to_vec())].into_iter())?;
     assert_refused(import(&node, &file, "demo").await, &["the archive is not a Slack export"]);
     assert_refused(acme().import(&node, "nowhere").await, &["there is no workspace \"nowhere\""]);
+
+    let misplaced = arg(&node.data.path().join("missing/x.zip"));
+    assert_refused(node.admin(&["export", &misplaced, "--workspace", "demo"]).await, &["there is no folder"]);
     Ok(())
 }
 

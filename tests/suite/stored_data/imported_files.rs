@@ -79,7 +79,12 @@ async fn files_come_from_their_links_or_from_the_archive_once() -> Result<()> {
     }
     eventually("the text", async || Ok(installation.find_files(&node, "fetched").await?[1].len() == 2))
         .await?;
-    let summary = import(&node, &archive(&node, &server, true)?, &["--fetch-files"]).await?;
+    let with_contents = archive(&node, &server, true)?;
+    let without_flag =
+        ["admin", "--node", &node.operator, "import", &with_contents, "--workspace", "demo", "--dry-run"];
+    assert_contains(&utf8(&waggle(&without_flag, &[]).await?.stderr), &["--fetch-files imports it"]);
+
+    let summary = import(&node, &with_contents, &["--fetch-files"]).await?;
     assert_eq!(summary["attached files"], json!({ "new": 0, "known": 4 }), "{summary}");
     assert_eq!(summary["messages"]["new"], 1, "the history can be continued: {summary}");
     assert_eq!(server.take().iter().filter(|request| request.path == "/moved").count(), 1);

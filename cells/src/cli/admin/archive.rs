@@ -76,6 +76,14 @@ impl Export {
             );
             return Err(ExitCode::FAILURE);
         }
+        if let Some(folder) = self.file.parent()
+            && !folder.as_os_str().is_empty()
+            && !folder.is_dir()
+        {
+            eprintln!("waggle: there is no folder {folder:?}. Nothing was exported");
+            return Err(ExitCode::FAILURE);
+        }
+
         let operator = node.unwrap_or_else(request::default_operator);
         let desk = AdminClient { operator: &operator, workspace: &self.workspace };
         let mut options = archive::ExportOptions::default();

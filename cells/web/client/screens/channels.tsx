@@ -140,7 +140,7 @@ export function BrowsePage() {
         {value ? list : placeholder}
         {value && all.length === 0 && (
           <Empty icon={Compass} title={t("You are not in a channel yet")}>
-            <p>{t("Ask the person who invited you to add you to one.")}</p>
+            {!may("create_channels") && <p>{t("Ask the person who invited you to add you to one.")}</p>}
           </Empty>
         )}
         {value && all.length > 0 && found.length === 0 && (

@@ -45,7 +45,7 @@ impl Attachment {
 }
 
 /// Returns the file id in a path of the form `…/ID/NAME`, `…/ID-NAME` or `…/ID.EXTENSION`.
-fn id_in(path: &str) -> Option<&str> {
+pub(super) fn id_in(path: &str) -> Option<&str> {
     let is_id = |id: &&str| {
         let is_plain = id.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit());
         id.starts_with('F') && id.len() >= ID_CHARS_MIN && is_plain && id.bytes().any(|b| b.is_ascii_digit())

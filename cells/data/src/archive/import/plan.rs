@@ -2,6 +2,7 @@
 //! left over.
 
 use super::Import;
+use super::files::id_in;
 use crate::archive::ArchiveError;
 use crate::archive::layout::{ConversationIndex, DayFile, Layout};
 use crate::archive::reader::ArchiveReader;
@@ -159,6 +160,11 @@ impl Import<'_> {
                 (self.progress)(format!("{}: left out: {}", source.name(*entry), reason("unknown_file")));
             }
             self.summary.skip("files: unknown_file".into(), 1);
+        }
+        if layout.others.iter().any(|entry| id_in(&source.name(*entry)).is_some()) {
+            (self.progress)(
+                "the archive has the content of attached files; --fetch-files imports it".to_owned(),
+            );
         }
         if layout.system_files > 0 {
             (self.progress)(format!("ignored {} metadata files of macOS or Windows", layout.system_files));
