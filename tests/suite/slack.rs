@@ -3,7 +3,7 @@
 
 mod access;
 mod access_matrix;
-mod admin;
+pub(crate) mod admin;
 mod admin_commands;
 mod agents;
 mod app_copies;

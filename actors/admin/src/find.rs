@@ -25,11 +25,7 @@ pub async fn workspace(context: &Context, name: &str) -> Result<WorkspaceId, Adm
     match &found[..] {
         [] => Err(unknown("workspace", name)),
         [(id, _)] => Ok(id.clone()),
-        // Up to 0.4.0, a new workspace could get another one's domain.
-        _ => usage(format!(
-            "several workspaces have the name or domain {name:?}; nothing was changed. Give an id from \
-             `waggle admin workspace list`, and rename one of them"
-        )),
+        _ => Err(regions::ambiguous(name)),
     }
 }
 

@@ -17,7 +17,7 @@ pub trait Directory: Send + Sync {
     fn region(&self) -> &RegionId;
     /// Finds a workspace by id, name or domain, and returns it with its home.
     fn locate<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(WorkspaceId, RegionId), AdminError>>;
-    /// Does the same among the workspaces of the other regions that are reachable.
+    /// Does the same, in any case, among the workspaces of the other regions that are reachable.
     fn find_in_peers<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Option<(WorkspaceId, RegionId)>>;
     /// Runs [`create_here`] in a region.
     fn create_in<'a>(
@@ -52,6 +52,15 @@ pub fn no_peers() -> AdminError {
 pub fn homed_elsewhere(id: &WorkspaceId, home: &RegionId) -> AdminError {
     AdminError::Usage(format!(
         "the workspace {id} is homed in the region {home}; nothing was changed, so give the command there"
+    ))
+}
+
+/// Returns the error for a name that leads to several workspaces. Up to 0.4.0, a new one could get another's domain.
+#[doc(hidden)]
+pub fn ambiguous(name: &str) -> AdminError {
+    AdminError::Usage(format!(
+        "several workspaces have the name or domain {name:?}; nothing was changed. Give an id from \
+         `waggle admin workspace list`, and rename one of them"
     ))
 }
 

@@ -4,7 +4,7 @@ use crate::peer::{LOOKUP_TIMEOUT, Request};
 use crate::plan::Home;
 use crate::region::Region;
 use actors_admin::AdminError;
-use actors_admin::regions::{Directory, create_here};
+use actors_admin::regions::{Directory, ambiguous, create_here};
 use actors_channel::extensions::Service;
 use actors_store::StoreError;
 use cluster::node::RegionId;
@@ -22,23 +22,31 @@ pub(crate) fn install(region: &Region) {
         .register::<Arc<dyn Directory>>(Service::RegionDirectory, Arc::new(region.clone()));
 }
 
+/// A workspace to which a name leads.
+pub(crate) struct Found {
+    pub(crate) id: WorkspaceId,
+    pub(crate) home: RegionId,
+    /// Whether the name has the same case.
+    pub(crate) is_exact: bool,
+}
+
 impl Region {
-    /// Finds a workspace and its home in this region's store. Of several, it prefers one that is homed here.
-    pub(crate) async fn find_here(&self, name: &str) -> Result<Option<(WorkspaceId, RegionId)>, StoreError> {
+    /// Finds the workspaces in this region's store that have this id, or this name or domain in any case.
+    pub(crate) async fn find_here(&self, name: &str) -> Result<Vec<Found>, StoreError> {
         let store = &self.context.store;
         if let Ok(id) = WorkspaceId::parse(name) {
             let home = self.home(&id).await?.record.home;
             if home != *self.id() || store.workspace(&id).await?.is_some() {
-                return Ok(Some((id, home)));
+                return Ok(vec![Found { id, home, is_exact: true }]);
             }
         }
+
         let mut found = Vec::new();
         for (id, row) in store.workspaces_named(name).await? {
-            if row.name == name || row.domain == name {
-                found.push((id.clone(), self.home(&id).await?.record.home));
-            }
+            let home = self.home(&id).await?.record.home;
+            found.push(Found { id, home, is_exact: row.name == name || row.domain == name });
         }
-        Ok(found.into_iter().min_by_key(|(_, home)| home != self.id()))
+        Ok(found)
     }
 }
 
@@ -49,11 +57,21 @@ impl Directory for Region {
 
     fn locate<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(WorkspaceId, RegionId), AdminError>> {
         Box::pin(async move {
-            if let Some(found) = self.find_here(name).await? {
-                return Ok(found);
+            let mut found = self.find_here(name).await?;
+            found.retain(|workspace| workspace.is_exact);
+            // Regions that were apart can each have a workspace of this name. Each then means its own.
+            if found.iter().any(|workspace| workspace.home == *self.id()) {
+                found.retain(|workspace| workspace.home == *self.id());
             }
-            let found = self.find_in_peers(name).await;
-            found.ok_or_else(|| AdminError::NotFound { kind: "workspace", name: name.to_owned() })
+
+            match &found[..] {
+                [] => {
+                    let elsewhere = self.find_in_peers(name).await;
+                    elsewhere.ok_or_else(|| AdminError::NotFound { kind: "workspace", name: name.to_owned() })
+                }
+                [only] => Ok((only.id.clone(), only.home.clone())),
+                _ => Err(ambiguous(name)),
+            }
         })
     }
 

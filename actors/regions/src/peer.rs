@@ -62,8 +62,10 @@ impl Region {
     }
 
     async fn answer_find(&self, name: &str) -> Result<Value, StoreError> {
-        let found = self.find_here(name).await?.filter(|(_, home)| home == self.id());
-        Ok(found.map(|(id, _)| id.to_string()).into())
+        let found = self.find_here(name).await?;
+        let homed_here = found.into_iter().filter(|workspace| workspace.home == *self.id());
+        let best = homed_here.min_by_key(|workspace| !workspace.is_exact);
+        Ok(best.map(|workspace| workspace.id.to_string()).into())
     }
 
     #[cluster::boxed]

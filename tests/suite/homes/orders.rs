@@ -51,6 +51,7 @@ async fn a_workspace_is_created_anywhere_and_managed_only_in_its_home() {
     let acme = |args: Value| args.with(json!({ "workspace": "acme" }));
     for (region, verb, args, expected) in [
         ("a", "workspace.create", json!({ "name": "far" }), "name_taken"),
+        ("a", "workspace.create", json!({ "name": "Far" }), "name_taken"),
         ("a", "workspace.create_in", json!({ "name": "acme", "region": "b" }), "name_taken"),
         ("a", "workspace.rename", acme(json!({ "name": "far" })), "name_taken"),
         ("a", "workspace.create_in", json!({ "name": "x", "region": "z" }), "not another storing region"),
@@ -74,6 +75,20 @@ async fn a_workspace_is_created_anywhere_and_managed_only_in_its_home() {
     let error = refusal(&world, "a", "workspace.create_in", json!({ "name": "x", "region": "b" })).await;
     assert!(error.contains("b is unreachable"), "{error}");
     world.operate("a", "workspace.create", json!({ "name": "x" })).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_name_that_leads_to_two_workspaces_is_refused_until_one_is_renamed() {
+    let (world, team) = start(2).await;
+    let twin = crate::slack::admin::create_twin_of_acme(&world.context("a")).await;
+    let bob = json!({ "workspace": "acme", "name": "bob" });
+    let error = refusal(&world, "a", "user.create", bob.clone()).await;
+    assert!(error.contains("several workspaces"), "{error}");
+
+    world.operate("a", "workspace.rename", json!({ "workspace": twin.as_str(), "name": "other" })).await;
+    let created = world.operate("a", "user.create", bob).await;
+    let user = UserId::parse(created["id"].str()).unwrap();
+    assert!(world.store("a").user(&team.id, &user).await.unwrap().is_some());
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,6 +1,7 @@
 //! Operator commands: bootstrapping the first workspace, lookup by name or id, and error messages.
 
 use crate::prelude::in_process::*;
+use proto::id::Spread;
 
 #[test]
 fn empty_store_is_seeded_once_and_an_interrupted_bootstrap_resumes() {
@@ -30,6 +31,27 @@ fn empty_store_is_seeded_once_and_an_interrupted_bootstrap_resumes() {
     });
     LocalNode::acme(async |node| {
         assert_eq!(actors_admin::bootstrap(&node.context).await, Ok(None), "there is a workspace already");
+    });
+}
+
+/// Creates a second workspace with the domain `acme`, as `workspace create Acme` did up to 0.4.0.
+pub(crate) async fn create_twin_of_acme(context: &Context) -> WorkspaceId {
+    let twin = WorkspaceId::new(7, Spread::Blocks(0));
+    let create = Operation::CreateWorkspace { name: "Acme".to_owned(), domain: "acme".to_owned() };
+    context.execute(Context::workspace(&twin), Command::system("", create)).await.unwrap();
+    twin
+}
+
+#[test]
+fn a_name_that_leads_to_two_workspaces_is_refused() {
+    LocalNode::acme(async |node| {
+        let twin = create_twin_of_acme(&node.context).await;
+        let by_domain = json!({ "workspace": "acme" });
+        let error = actors_admin::run(&node.context, "workspace.show", &by_domain).await.unwrap_err();
+        assert!(error.to_string().contains("several workspaces"), "{error}");
+
+        let by_name = node.admin("workspace.show", json!({ "workspace": "Acme" })).await;
+        assert_eq!(by_name["id"], twin.as_str());
     });
 }
 
