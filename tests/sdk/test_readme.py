@@ -209,6 +209,7 @@ class Readme(unittest.TestCase):
             f"{binary()} serve --listen {node.port} --data other",
             f"{binary()} serve --listen 0 --data data",
             f"mkdir stopped; cp data/store.redb stopped; {binary()} up --listen 0 --data stopped",
+            f"mkdir -p local/store; cp data/store.redb local/store; {binary()} serve --listen 0 --data local",
             f"{binary()} admin workspace list --node missing",
             f"{sign_in}; {sign_in}",
             f"{confirm} -H Origin:https://chat.example.com",
