@@ -22,10 +22,12 @@ from workday_costs import STORE_CACHE_MIB
 
 SOURCE = "cells/capacity/src/measured.rs"
 BARE = {**PLAIN, **UNINDEXED, "storage.cache_bytes": 4 << 20}
-SOCKETS, USERS, CONVERSATIONS, BROADCASTS = 3000, 100, 18, 10
+SOCKETS, USERS, CONVERSATIONS, BROADCASTS = 6000, 100, 18, 10
 # The least part of a memory budget that the index's writer gets.
 INDEX_SHARE_MIN_MIB = 15
-SENDERS, FULL_CACHE, EXTRA_CACHE_MIB = 64, 1000, 16
+SENDERS, FULL_CACHE, EXTRA_CACHE_MIB = 64, 1000, 64
+# This many times the posts that fill the channels' caches also fill that of the store.
+CACHE_FILL_FACTOR = 6
 MESSAGES = 40_000
 # The threads that served the set-up's store reads end after 10 s, and resident memory then falls.
 SETTLE_SECONDS = 12
@@ -43,7 +45,7 @@ def gateway(has_tls: bool) -> Iterator[tuple[Node, int]]:
     request = "openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=localhost"
     subprocess.run([*request.split(), "-keyout", key, "-out", certificate], check=True, capture_output=True)
     with Node(0, {**BARE, "gateway.tls_cert": certificate, "gateway.tls_key": key}) as node:
-        lines = ["global", f"maxconn {2 * SOCKETS}", "listen clients", f"bind 127.0.0.1:{port}"]
+        lines = ["global", f"maxconn {SOCKETS + USERS}", "listen clients", f"bind 127.0.0.1:{port}"]
         lines.append(f"server node 127.0.0.1:{node.port} ssl verify none no-ssl-reuse")
         with machine.Process(["haproxy", "-f", write_lines("haproxy.cfg", lines)], 1, "haproxy"):
             connect(port).close()
@@ -51,24 +53,31 @@ def gateway(has_tls: bool) -> Iterator[tuple[Node, int]]:
 
 
 def connections(sockets: int, has_tls: bool) -> Costs:
-    """The first third of the sockets takes the memory that the start left free, and the rest is measured."""
-    with gateway(has_tls) as (node, port):
-        town, rest = Town(node, USERS, [range(USERS)] * CONVERSATIONS), sockets - sockets // 3
+    """Connects the sockets in three batches, and measures the last.
+
+    The first batch loads the logs. The allocator returns what that has left free only during the second.
+    """
+    with gateway(has_tls) as (node, port), contextlib.ExitStack() as stack:
+        town, batch = Town(node, USERS, [range(USERS)] * CONVERSATIONS), sockets // 3
         load = (town.hellos(manual=True), write_lines("channels.txt", town.channels[:1]), 1, 5, BROADCASTS)
-        with Watch(port, sockets // 3, town.hellos()) as first:
+        watches = []
+        for _ in range(2):
+            watches.append(stack.enter_context(Watch(port, batch, town.hellos())))
             time.sleep(SETTLE_SECONDS)
-            kib, ms = rss_kib(node.pid), cpu_ms(node.pid)
-            with Watch(port, rest, town.hellos()) as second:
-                time.sleep(1)
-                costs = {"connect_us": 1e3 * (cpu_ms(node.pid) - ms) / rest}
-                ms = cpu_ms(node.pid)
-                machine.post(port, 1, *load)
-                seen = machine.settle([first, second], BROADCASTS * sockets)
-                costs["delivery_us"] = 1e3 * (cpu_ms(node.pid) - ms) / machine.deliveries(seen)
-                costs["connection_kib"] = (rss_kib(node.pid) - kib) / rest
-                if has_tls:
-                    return {f"tls_{name}": value for name, value in costs.items()}
-                return costs | {"connection_us_per_s": 1e3 * cost_ms(node, lambda: time.sleep(1), 5) / sockets}
+
+        kib, ms = rss_kib(node.pid), cpu_ms(node.pid)
+        watches.append(stack.enter_context(Watch(port, batch, town.hellos())))
+        time.sleep(1)
+        costs = {"connect_us": 1e3 * (cpu_ms(node.pid) - ms) / batch}
+        costs["connection_kib"] = (rss_kib(node.pid) - kib) / batch
+
+        ms = cpu_ms(node.pid)
+        machine.post(port, 1, *load)
+        seen = machine.settle(watches, BROADCASTS * 3 * batch)
+        costs["delivery_us"] = 1e3 * (cpu_ms(node.pid) - ms) / machine.deliveries(seen)
+        if has_tls:
+            return {f"tls_{name}": value for name, value in costs.items()}
+        return costs | {"connection_us_per_s": 1e3 * cost_ms(node, lambda: time.sleep(1), 5) / sockets}
 
 
 def saturate(posts: int, extra_cache_mib: int) -> Costs:
@@ -83,9 +92,11 @@ def saturate(posts: int, extra_cache_mib: int) -> Costs:
 
 
 def embedded_store(posts: int) -> Costs:
-    costs, cached = saturate(posts, 0), saturate(posts, EXTRA_CACHE_MIB)
-    growth_mib = (cached["channel_mib"] - costs["channel_mib"]) * posts / FULL_CACHE
-    return costs | {"store_cache_factor": growth_mib / EXTRA_CACHE_MIB}
+    """The cache's cost is the difference of two longer runs, so that it exceeds the spread of their memory."""
+    filling = CACHE_FILL_FACTOR * posts
+    small, large = saturate(filling, 0), saturate(filling, EXTRA_CACHE_MIB)
+    growth_mib = (large["channel_mib"] - small["channel_mib"]) * filling / FULL_CACHE
+    return saturate(posts, 0) | {"store_cache_factor": growth_mib / EXTRA_CACHE_MIB}
 
 
 def disk_bytes(paths: Iterable[Path]) -> int:
