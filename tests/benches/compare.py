@@ -143,24 +143,27 @@ def connects(run: Comparison) -> None:
 
 
 def connections(run: Comparison) -> None:
-    """Memory per idle connection. The first users take up what the start left free.
+    """Memory per idle connection, in the last of three batches.
 
+    The first batch takes up what the start left free, and the allocator returns its surplus only during the second.
     Memory is read only after the threads for store reads have ended, which takes 10 s. Each repeat has its own servers,
     and all of them wait together.
     """
     first, rest, members = connecting_users(run.scale)
+    second = rest[: len(first)]
+    measured = rest[len(first) :]
     subjects = [pair for _ in range(run.repeats) for pair in run.subjects(rest.stop, members, SMALL_CACHES).items()]
     with contextlib.ExitStack() as stack:
         servers = [stack.enter_context(subject.start(0)) for _, subject in subjects]
         sizes_kib = []
-        for users, wait_s in ((first, 20), (rest, 15)):
+        for users, wait_s in ((first, 20), (second, 15), (measured, 15)):
             watches = [stack.enter_context(subject.watch(len(users), users, 1)) for _, subject in subjects]
             time.sleep(wait_s)
             sizes_kib.append([machine.rss_kib(server.pid) for server in servers])
             if any(watch.seen()["closed"] for watch in watches):
                 raise RuntimeError("a server has closed idle connections")
-        for (name, _), before_kib, after_kib in zip(subjects, *sizes_kib, strict=True):
-            run.add(name, idle_kib=(after_kib - before_kib) / len(rest))
+        for (name, _), before_kib, after_kib in zip(subjects, *sizes_kib[-2:], strict=True):
+            run.add(name, idle_kib=(after_kib - before_kib) / len(measured))
 
 
 def compare(repeats: int, scale: float) -> Samples:
