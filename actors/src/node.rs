@@ -145,22 +145,11 @@ impl Node {
         config: Config,
         me: Me,
     ) -> Result<Self, StartError> {
-        Self::start_clustered(host, store, claims, config, me, None).await
+        Self::start_peered(host, store, claims, config, me, None, None).await
     }
 
-    /// Starts a node, in cluster mode if cluster handles are given. It then claims only its share of the slots.
-    pub(crate) async fn start_clustered(
-        host: Host,
-        store: Arc<dyn Store>,
-        claims: Arc<dyn Claims>,
-        config: Config,
-        me: Me,
-        handles: Option<ClusterHandles>,
-    ) -> Result<Self, StartError> {
-        Self::start_peered(host, store, claims, config, me, handles, None).await
-    }
-
-    /// Like [`Self::start_clustered`], in a region that has other storing regions as its peers if any are given.
+    /// Starts a node. With cluster handles it claims only its share of the slots, and with a peering it replicates to
+    /// other storing regions.
     #[cluster::boxed]
     pub async fn start_peered(
         host: Host,

@@ -88,12 +88,8 @@ pub struct Memory {
 
 impl Memory {
     /// Sets the budget, and the shares of the caches that the node has, before it starts. Later calls are ignored.
-    pub fn set_budget(&self, bytes: u64, shares: Vec<(Share, usize)>) {
-        self.set_budget_with_headroom(bytes, 0, shares);
-    }
-
-    /// Like [`Self::set_budget`], with further memory that only leases may use.
-    pub fn set_budget_with_headroom(&self, bytes: u64, headroom: u64, shares: Vec<(Share, usize)>) {
+    /// The headroom is further memory that only leases may use.
+    pub fn set_budget(&self, bytes: u64, headroom: u64, shares: Vec<(Share, usize)>) {
         self.budget.get_or_init(|| Budget { bytes, headroom, shares });
     }
 
@@ -170,7 +166,7 @@ mod tests {
     #[test]
     fn logs_give_way_before_the_node_is_full_and_return_afterwards() {
         let memory = Memory::default();
-        memory.set_budget(10_000, vec![(Share::Logs, 2000), (Share::Views, 500)]);
+        memory.set_budget(10_000, 0, vec![(Share::Logs, 2000), (Share::Views, 500)]);
         let states = [7800, 8500, 9100, 9200, 20_000, 8800, 8700, 100].map(|resident| {
             memory.observe(resident);
             (memory.limit(Share::Logs).unwrap(), memory.is_full())

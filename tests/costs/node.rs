@@ -95,7 +95,7 @@ impl CountedNode {
         let mut sets = SETTINGS.map(String::from).to_vec();
         sets.push(format!("node.data={}", data.path().display()));
         let config = cells_config::Config::load(Sources { sets, ..Sources::default() })?;
-        let telemetry = Telemetry::start(&config.log)?;
+        let telemetry = Telemetry::start(&config.node, &config.log)?;
         Self::start_with((config, telemetry, data))
     }
 

@@ -7,7 +7,7 @@ use crate::fixtures::local_node::me;
 use crate::prelude::*;
 use actors::node::Node;
 use actors_store::memory::MemoryStore;
-use cells_http::{Gateway, config::Config};
+use cells_http::{Config, Gateway};
 use cells_machine::{Machine, Threads};
 use std::process::{Command, Stdio};
 use tokio::net::TcpListener;

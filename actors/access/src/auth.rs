@@ -231,13 +231,8 @@ pub async fn revalidate(context: &Context, login: &Login) -> Result<bool, Refusa
     check_rows(token, user)
 }
 
-/// Like [`revalidate`], and also for a login without a token. The read is batched with other login lookups, because
-/// all of a node's sessions may need it at once.
-pub async fn check_token_and_user(context: &Context, login: &Login) -> Result<(), Refusal> {
-    confirm(context, login).await.map(drop)
-}
-
-/// Like [`check_token_and_user`], and returns whether the user is a guest now.
+/// Like [`revalidate`], also for a login without a token, and returns whether the user is a guest now. The read is
+/// batched with other login lookups, because all of a node's sessions may need it at once.
 #[cluster::boxed]
 pub async fn confirm(context: &Context, login: &Login) -> Result<bool, Refusal> {
     check_home(context, login.workspace.as_str()).await?;

@@ -5,7 +5,6 @@
 
 mod body;
 mod cache;
-pub mod client;
 mod fetch;
 mod oembed;
 mod page;
@@ -72,14 +71,9 @@ struct Previews {
     cache: Mutex<Cache>,
 }
 
-/// Like [`attach_client`], for a client that cannot send headers.
-pub fn attach(context: &Context, client: Arc<dyn OutboundHttpClient>) {
-    attach_client(context, client);
-}
-
 /// Lets the node fetch previews with this client. Until then, no message has any.
-pub fn attach_client(context: &Context, client: impl client::Client) {
-    let fetcher = Fetcher::new(context.host.clone(), Box::new(client));
+pub fn attach(context: &Context, client: Arc<dyn OutboundHttpClient>) {
+    let fetcher = Fetcher::new(context.host.clone(), client);
     context
         .router
         .extensions()

@@ -89,7 +89,7 @@ async fn query(call: &Call, args: &Find<'_>) -> Result<(String, Resolved), Failu
     let language = actors_search::language::read(&call.context, call.workspace()).await?;
     let include_public = args.include_public.get()?;
     let quoted = full_names::quoted(&call.context, call.workspace(), &text, include_public).await?;
-    let query = Query::parse_in(&quoted, call.context.host.now_us(), &zone, language).map_err(|error| {
+    let query = Query::parse(&quoted, call.context.host.now_us(), &zone, language).map_err(|error| {
         let code = if error == QueryError::TooLong { code::QUERY_TOO_LONG } else { code::INVALID_QUERY };
         Failure::validation(code, &[error.to_string()])
     })?;

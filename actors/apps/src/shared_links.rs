@@ -8,7 +8,7 @@ use actors_api::app_notices::Notice;
 use actors_api::chat::unfurl::{SOURCE, unfurl_id};
 use actors_channel::consumer::Batch;
 use actors_context::Context;
-use actors_context::app_registry::{app_settings, is_uninstalled, message_links_to};
+use actors_context::app_registry::{app_settings, is_uninstalled, links_to};
 use actors_edge::edge_cache;
 use actors_model::login::Login;
 use actors_model::markup;
@@ -33,7 +33,7 @@ pub(crate) struct Link {
 /// Returns a message's links to these domains. A stream has none until it ends, because its last one may be incomplete.
 pub(crate) fn links(content: Option<&Content>, domains: &[String]) -> Vec<Link> {
     let Some(content) = content.filter(|content| !content.streaming) else { return Vec::new() };
-    let links = message_links_to(content, domains).into_iter();
+    let links = links_to(content, domains).into_iter();
     links.map(|(url, domain)| Link { url, domain: domain.clone() }).collect()
 }
 

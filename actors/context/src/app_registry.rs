@@ -41,13 +41,9 @@ pub fn domain_of<'a>(url: &str, domains: &'a [String]) -> Option<&'a String> {
     })
 }
 
-/// Returns the links outside the code of a stored text that belong to these domains, each with its domain.
-pub fn links_to<'a>(text: &str, domains: &'a [String]) -> Vec<(String, &'a String)> {
-    message_links_to(&Content { text: text.to_owned(), ..Content::default() }, domains)
-}
-
-/// Like [`links_to`], for the text of a message. Its blocks may show that a link is in code.
-pub fn message_links_to<'a>(content: &Content, domains: &'a [String]) -> Vec<(String, &'a String)> {
+/// Returns the links outside the code of a message that belong to these domains, each with its domain. The message's
+/// blocks may show that a link is in code.
+pub fn links_to<'a>(content: &Content, domains: &'a [String]) -> Vec<(String, &'a String)> {
     if domains.is_empty() {
         return Vec::new();
     }

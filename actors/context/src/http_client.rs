@@ -1,4 +1,4 @@
-//! The outbound HTTP client interface, used for apps that receive events at a request URL.
+//! The outbound HTTP client interface, for apps' request URLs, imported files and link previews.
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -27,13 +27,20 @@ pub struct WebhookResponse {
     pub body: Vec<u8>,
 }
 
-/// The response to a GET request, whose body is still to be read.
+/// Names and values of the headers of a GET request.
+pub type DownloadHeaders = Vec<(&'static str, &'static str)>;
+
+/// The response at the end of a GET request's redirects. Its body is still to be read.
 pub struct RemoteFile {
+    /// The URL that gave the response.
+    pub url: String,
     /// The HTTP status code.
     pub status: u16,
     /// The `Content-Type` header, or an empty string.
     pub content_type: String,
-    /// The body. It ends with an error if it is incomplete.
+    /// The `Content-Encoding` header in lower case, or an empty string.
+    pub content_encoding: String,
+    /// The body as it was sent. It ends with an error if it is incomplete.
     pub pieces: BoxStream<'static, Result<Bytes, DeliveryError>>,
 }
 
@@ -51,22 +58,17 @@ pub enum DeliveryError {
     Lost(String),
 }
 
-/// Sends POST requests, only to hosts that the server is allowed to contact. That includes the targets of redirects.
+/// Sends requests, only to hosts that the server is allowed to contact. That includes the targets of redirects.
 pub trait OutboundHttpClient: Send + Sync + 'static {
     /// Sends one request, without retries.
     fn post(&self, letter: WebhookRequest) -> BoxFuture<'static, Result<WebhookResponse, DeliveryError>>;
-    /// Starts a download. The caller limits its size and duration.
-    fn download(&self, _url: &str) -> BoxFuture<'static, Result<RemoteFile, DeliveryError>> {
-        Box::pin(std::future::ready(Err(DeliveryError::Unreached("this node cannot download files".into()))))
-    }
-    /// Like [`Self::download`], and also returns the URL at which the redirects ended.
-    fn download_with_url(
+    /// Starts a download, and follows its redirects. The caller limits its size and duration.
+    fn download(
         &self,
-        url: &str,
-    ) -> BoxFuture<'static, Result<(String, RemoteFile), DeliveryError>> {
-        let download = self.download(url);
-        let url = url.to_owned();
-        Box::pin(async move { Ok((url, download.await?)) })
+        _url: &str,
+        _headers: DownloadHeaders,
+    ) -> BoxFuture<'static, Result<RemoteFile, DeliveryError>> {
+        Box::pin(std::future::ready(Err(DeliveryError::Unreached("this node cannot download files".into()))))
     }
 }
 

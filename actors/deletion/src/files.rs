@@ -150,7 +150,7 @@ impl Task<'_> {
         let Self { context, workspace, subject, .. } = *self;
         actors_files::archives::forget(context, workspace).await?;
         let Some(store) = context.files.store() else { return Ok(()) };
-        let uploads = store.blobs.list_prefixed(UPLOADS_FOLDER, &format!("{workspace}-")).await?;
+        let uploads = store.blobs.list(UPLOADS_FOLDER, &format!("{workspace}-")).await?;
         for name in &uploads {
             let file = BlobNames::parse(name.split(['.', '#']).next().unwrap_or_default());
             let Some((_, id)) = file else { continue };
@@ -173,7 +173,7 @@ impl Task<'_> {
             Subject::User { user, .. } => format!("{workspace}-{user}-"),
             Subject::Workspace => format!("{workspace}-"),
         };
-        for name in store.blobs.list_prefixed(FILES_FOLDER, &prefix).await? {
+        for name in store.blobs.list(FILES_FOLDER, &prefix).await? {
             store.blobs.remove(&format!("{FILES_FOLDER}/{name}")).await?;
         }
         Ok(())
@@ -182,7 +182,7 @@ impl Task<'_> {
     /// Removes the content of a user's files that the store does not list, because it has gone back to before them.
     async fn remove_forgotten_files(&self, store: &FileStore, owner: &UserId) -> StepResult {
         let Self { context, workspace, .. } = *self;
-        let names = store.blobs.list_prefixed(FILES_FOLDER, &format!("{workspace}-F")).await?;
+        let names = store.blobs.list(FILES_FOLDER, &format!("{workspace}-F")).await?;
         let files = names.iter().filter_map(|name| BlobNames::parse(name.split('/').next()?));
         let own: BTreeSet<FileId> =
             files.map(|(_, id)| id).filter(|id| id.owner().as_ref() == Some(owner)).collect();

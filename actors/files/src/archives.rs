@@ -358,7 +358,7 @@ pub(crate) async fn sweep(context: &Context, store: &FileStore) -> Result<(), Fa
 }
 
 async fn remove_unused_blobs(context: &Context, store: &FileStore, prefix: &str) -> Result<(), Failure> {
-    for name in store.blobs.list_prefixed(FOLDER, prefix).await? {
+    for name in store.blobs.list(FOLDER, prefix).await? {
         // The remains of an unfinished write have a suffix.
         if let Some((workspace, id)) = BlobNames::parse(name.split('#').next().unwrap_or_default()) {
             match Job::find(context, &workspace, &id).await {

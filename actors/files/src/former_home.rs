@@ -12,7 +12,7 @@ pub async fn forget_if_elsewhere(context: &Context, workspace: &WorkspaceId) -> 
         return Ok(());
     }
     if let Some(store) = context.files.store() {
-        for name in store.blobs.list_prefixed(UPLOADS_FOLDER, &format!("{workspace}-")).await? {
+        for name in store.blobs.list(UPLOADS_FOLDER, &format!("{workspace}-")).await? {
             store.blobs.remove(&format!("{UPLOADS_FOLDER}/{name}")).await?;
         }
     }

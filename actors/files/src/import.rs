@@ -269,7 +269,7 @@ impl Link {
         let failed = |why: String| Failure::named(format!("its download failed: {why}"));
         let stalled = || failed("the server stopped responding".into());
         let client = context.http_client.get().ok_or_else(|| failed("the node is starting".into()))?;
-        let response = context.host.timeout(STALL_TIMEOUT, client.download(&linked.url)).await;
+        let response = context.host.timeout(STALL_TIMEOUT, client.download(&linked.url, Vec::new())).await;
         let mut remote = response.map_err(|_| stalled())?.map_err(|error| failed(error.to_string()))?;
 
         if remote.status != 200 {

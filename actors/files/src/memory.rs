@@ -60,10 +60,11 @@ impl BlobStore for MemoryBlobs {
         self.0.lock().retain(|there, _| there != name && !there.starts_with(&below));
         done(())
     }
-    fn list(&self, folder: &str) -> BlobFuture<Vec<String>> {
+    fn list(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
         let inside = format!("{folder}/");
         let all = self.0.lock();
-        done(all.keys().filter_map(|name| name.strip_prefix(&inside).map(str::to_owned)).collect())
+        let names = all.keys().filter_map(|name| name.strip_prefix(&inside));
+        done(names.filter(|name| name.starts_with(prefix)).map(str::to_owned).collect())
     }
 }
 

@@ -21,7 +21,7 @@ pub async fn resume(
     workspace: &WorkspaceId,
     since_us: Micros,
 ) -> Result<(), Failure> {
-    let stored = blobs.list_prefixed(FILES_FOLDER, &format!("{workspace}-")).await?;
+    let stored = blobs.list(FILES_FOLDER, &format!("{workspace}-")).await?;
     let inventory = Inventory::read(&*context.store, workspace).await?;
     let mut used = BTreeSet::new();
     for (id, file) in &inventory.files {

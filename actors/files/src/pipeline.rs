@@ -85,11 +85,6 @@ fn has_work(options: &PipelineOptions, file: &File) -> bool {
     file.scan() != FileScan::Unknown || has_text || (thumbs::is_image(file) && file.thumbs.is_empty())
 }
 
-/// Returns the copy of a file's metadata that messages carry.
-pub fn for_message(file: &File) -> File {
-    actors_model::conversation::files::message_copy(file)
-}
-
 /// Moves a received upload to its place, and returns the metadata to store. With a scanner, nothing decodes the content
 /// yet. The caller stores the file, shares it, and then calls [`start`]. An upload that exceeds a quota is discarded.
 #[cluster::boxed]

@@ -4,7 +4,7 @@ use super::records;
 use actors_context::Context;
 use actors_context::removals::ends_with_import;
 use actors_model::command::Operation;
-use actors_model::conversation::files::share_id;
+use actors_model::conversation::files::{message_copy, share_id};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_store::{LogId, Store, StoreError};
@@ -37,7 +37,7 @@ pub(super) struct Share<'a> {
 impl Share<'_> {
     /// Shows the file's current metadata in place of the file with this id.
     pub(super) async fn replace(&self, id: &str) -> Result<(), Failure> {
-        let file = Some(super::pipeline::for_message(self.file));
+        let file = Some(message_copy(self.file));
         Box::pin(self.update(id, SharedFile { file, ..SharedFile::default() })).await
     }
 

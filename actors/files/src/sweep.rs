@@ -92,7 +92,7 @@ pub async fn sweep(context: &Context, store: &FileStore) -> Result<usize, SweepE
     let max_age_us = store.limits.upload_ms * 1000 * AGE_FACTOR;
     let mut swept = BTreeSet::new();
 
-    for name in store.blobs.list(UPLOADS_FOLDER).await? {
+    for name in store.blobs.list(UPLOADS_FOLDER, "").await? {
         let Some((workspace, id)) = BlobNames::parse(name.split(['.', '#']).next().unwrap_or_default())
         else {
             continue;

@@ -39,7 +39,7 @@ pub async fn subscribe(
         return Err(INVALID);
     }
 
-    let log = logs::of_user(&login.workspace, &login.user);
+    let log = logs::user_log(&login.workspace, &login.user);
     let id = logs::short_hash(endpoint);
     logs::put(context, &log, &id, What::PushDevice(device), PutCondition::Either).await?;
 
@@ -66,7 +66,7 @@ pub async fn list(
     workspace: &WorkspaceId,
     user: &UserId,
 ) -> Result<Vec<(String, ItemRow)>, StoreError> {
-    let log = logs::of_user(workspace, user);
+    let log = logs::user_log(workspace, user);
     Ok(context.store.items(&log, ItemKind::PushDevice, None, READ_ROWS_MAX).await?.rows)
 }
 
@@ -77,7 +77,7 @@ pub(super) async fn remove(
     user: &UserId,
     id: &str,
 ) -> Result<(), Refusal> {
-    logs::remove(context, &logs::of_user(workspace, user), ItemKind::PushDevice, id).await?;
+    logs::remove(context, &logs::user_log(workspace, user), ItemKind::PushDevice, id).await?;
     directory::refresh(context, workspace, user).await.map(drop)
 }
 
@@ -92,7 +92,7 @@ pub(super) async fn find(
     user: &UserId,
     id: &str,
 ) -> Result<Option<PushDevice>, Refusal> {
-    let item = context.item(&logs::of_user(workspace, user), ItemKind::PushDevice, id).await?;
+    let item = context.item(&logs::user_log(workspace, user), ItemKind::PushDevice, id).await?;
     if let Some(What::PushDevice(device)) = item {
         let is_issued = context.store.token(&device.session).await?.is_some_and(|token| !token.revoked);
         let log = Context::user(workspace, user);

@@ -24,7 +24,7 @@ pub mod transport;
 mod unread;
 pub mod unsubscribe;
 
-pub use logs::{of_user as user_log, shared_logs};
+pub use logs::{shared_logs, user_log};
 
 use actors_channel::consumer::{Batch, Consumer, Scope};
 use actors_channel::extensions::Service;
@@ -229,7 +229,7 @@ pub async fn prefs_changed(
 /// Makes a user's queues due, because Do Not Disturb may have ended. If that fails, they are due within an hour.
 #[cluster::boxed]
 pub async fn wake(context: &Context, workspace: &WorkspaceId, user: &UserId) {
-    let log = logs::of_user(workspace, user);
+    let log = logs::user_log(workspace, user);
     let woken = async {
         let queues = context.store.items(&log, ItemKind::NotificationQueue, None, READ_ROWS_MAX).await?;
         for (id, _) in queues.rows {

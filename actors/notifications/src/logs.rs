@@ -30,7 +30,7 @@ pub(super) fn short_hash(text: &str) -> String {
 }
 
 /// Returns the log of a user's queues and devices.
-pub fn of_user(workspace: &WorkspaceId, user: &UserId) -> LogId {
+pub fn user_log(workspace: &WorkspaceId, user: &UserId) -> LogId {
     named(workspace, &short_hash(user.as_str()))
 }
 

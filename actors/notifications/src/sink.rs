@@ -332,7 +332,7 @@ impl NotificationSink {
         let command =
             Command::system(key, items::keep(queue, What::NotificationQueue(change), PutCondition::Either));
 
-        match self.context().execute(logs::of_user(workspace, user), command).await {
+        match self.context().execute(logs::user_log(workspace, user), command).await {
             Ok(done) if !done.retried => {
                 metrics::counter!("waggle_notifications_queued_total", "medium" => medium(queue))
                     .increment(1);

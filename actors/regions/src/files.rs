@@ -52,7 +52,7 @@ impl Storage {
     /// that has been emptied counts as a change of the region's store.
     async fn check_exclusive(&self) -> Result<()> {
         let was_marked = self.replication.note(MARKED_NOTE).await?.is_some();
-        let users = self.blobs.list(USERS_FOLDER).await?;
+        let users = self.blobs.list(USERS_FOLDER, "").await?;
         let own = self.replication.region();
         if !users.contains(&own.to_string()) {
             if was_marked {

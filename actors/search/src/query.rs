@@ -66,13 +66,8 @@ pub struct Query {
 }
 
 impl Query {
-    /// Parses a query without stemming. Dates are in the time zone that is `offset_s` seconds ahead of UTC.
-    pub fn parse(text: &str, now_us: Micros, offset_s: i32) -> Result<Self, QueryError> {
-        Self::parse_in(text, now_us, &Zone::fixed(offset_s), Language::NONE)
-    }
-
     /// Parses a query in which a word without quotes also finds its other forms in this language.
-    pub fn parse_in(text: &str, now_us: Micros, zone: &Zone, language: Language) -> Result<Self, QueryError> {
+    pub fn parse(text: &str, now_us: Micros, zone: &Zone, language: Language) -> Result<Self, QueryError> {
         if text.chars().count() > QUERY_CHARS_MAX {
             return Err(QueryError::TooLong);
         }

@@ -55,12 +55,10 @@ impl Delivery {
         Some(Self { log: self.log.clone(), event, aside: self.aside.clone(), frames: Default::default() })
     }
     /// Returns the event's complete WebSocket frames in a wire form. They are encoded on first use and then shared.
-    pub fn frames(&self, form: WireForm) -> &[Bytes] {
-        self.frames_at("", form)
-    }
-    /// Like [`Self::frames`], with this public URL in files, photos and emoji. The first call for a wire form decides
-    /// the URL, so all callers must pass that of their node.
-    pub fn frames_at(&self, public_url: &str, form: WireForm) -> &[Bytes] {
+    ///
+    /// Files, photos and emoji get the public URL. The first call for a wire form decides it, so all callers must pass
+    /// that of their node.
+    pub fn frames(&self, public_url: &str, form: WireForm) -> &[Bytes] {
         let slot = match form {
             WireForm::Proto => 0,
             WireForm::Json => 1,

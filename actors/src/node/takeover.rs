@@ -52,7 +52,7 @@ pub(super) async fn claim_at_start(
 /// Starts the recovery of newly acquired slots: the previous owners' unfinished work, and the logs' schedules.
 pub(super) fn take_over(context: &Context, slots: BTreeSet<Slot>, exclusive: bool) {
     context.host.spawn(ACTIVATION_TASK, recover_channels(context.clone(), slots.clone(), exclusive));
-    context.host.spawn("due", super::timers::take_over_slots(context.clone(), slots, exclusive));
+    context.host.spawn("due", super::timers::load_schedules(context.clone(), slots, exclusive));
 }
 
 /// Recovers the channels that previous owners wrote to most recently, whose follow-ups may be incomplete.
@@ -67,7 +67,7 @@ async fn recover_channels(context: Context, slots: BTreeSet<Slot>, exclusive: bo
         context.host.spawn("future logs", reschedule_future_logs(context.clone(), slots.clone()));
     }
     // Consumers check after that read, and learn of later appends below.
-    context.router.changes().record_takeover_of(&slots);
+    context.router.changes().record_takeover(&slots);
     let mut tails: BTreeMap<LogId, u64> = active.iter().map(|(log, head)| (log.clone(), head.tail)).collect();
     if !exclusive {
         // A subscriber may have read a tail before that read, and before a late append.

@@ -138,8 +138,8 @@ async fn fire(gateway: Gateway, log: LogId, _permit: OwnedSemaphorePermit) {
     context.router.timers().schedule(&log, next, &context.host);
 }
 
-/// Like [`take_over`], for the acquired slots only.
-pub(super) async fn take_over_slots(context: Context, slots: BTreeSet<Slot>, exclusive: bool) {
+/// Loads the schedules of acquired slots. In a cluster, it reads them again for a previous owner's late appends.
+pub(super) async fn load_schedules(context: Context, slots: BTreeSet<Slot>, exclusive: bool) {
     context.router.timers().request_load(slots.clone());
     let waits = if exclusive { &[] } else { &LATE_READS[..] };
     for wait in waits {

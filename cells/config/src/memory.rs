@@ -53,7 +53,7 @@ impl Config {
 
         let budget = limit - headroom;
         let shares = self.take_shares(usize::try_from(budget).unwrap_or(usize::MAX));
-        memory.set_budget_with_headroom(budget, headroom, shares);
+        memory.set_budget(budget, headroom, shares);
     }
 
     /// Returns the shares of the caches that the node has.

@@ -70,12 +70,9 @@ pub struct Copied {
 }
 
 /// Copies and verifies everything. Reads the whole source before it opens the target, so a damaged one changes nothing.
-pub async fn copy(host: &Host, request: &CopyRequest, progress: &ProgressBar) -> Result<Copied> {
-    copy_after(host, request, None, progress).await
-}
-
-/// Like [`copy`]. With a `backup`, the source is an earlier state of the installation, and the target records that.
-pub(crate) async fn copy_after(
+///
+/// With a `backup`, the source is an earlier state of the installation, and the target records that.
+pub async fn copy(
     host: &Host,
     request: &CopyRequest,
     backup: Option<RestoredBackup>,

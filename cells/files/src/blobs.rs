@@ -222,10 +222,7 @@ impl BlobStore for FolderBlobs {
             Err(error) => Err(error),
         })
     }
-    fn list(&self, folder: &str) -> BlobFuture<Vec<String>> {
-        self.list_prefixed(folder, "")
-    }
-    fn list_prefixed(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
+    fn list(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
         let path = self.root.join(folder);
         let prefix = prefix.to_owned();
         self.blocking(move || {

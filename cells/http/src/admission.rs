@@ -1,7 +1,7 @@
 //! Admission control: limits the connections that have not sent a request yet, and those that serve HTTP.
 
+use crate::Config;
 use crate::client_address::TrustedProxies;
-use crate::config::Config;
 use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::BTreeMap,

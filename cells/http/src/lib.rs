@@ -39,7 +39,7 @@ mod uploads;
 mod web;
 pub mod write_timeout;
 
-pub use cells_settings::gateway as config;
+pub use cells_settings::gateway::Config;
 pub use client_address::FORWARDED_FOR;
 pub use web::console::{Console, ConsoleRequest, ConsoleResponse};
 
@@ -49,7 +49,6 @@ use actors_session::admission::turns::{HandshakeTurns, yield_now};
 use admission::Admission;
 use bytes::Bytes;
 use cluster::host::{Entropy, Host};
-use config::Config;
 use futures::stream::BoxStream;
 use http_body_util::{Either, Full, StreamBody};
 use hyper::header::{CONNECTION, HeaderValue, IntoHeaderName};

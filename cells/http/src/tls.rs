@@ -43,7 +43,7 @@ impl Tls {
     /// # Errors
     /// Only one of them is set, or the files are not a certificate chain and its key. A certificate that has expired
     /// is only logged, so that the node can start and pick up its renewal.
-    pub fn start(host: &Host, config: &crate::config::Config) -> Result<Option<Self>, TlsError> {
+    pub fn start(host: &Host, config: &crate::Config) -> Result<Option<Self>, TlsError> {
         let Some(files) = PemFiles::of(config)? else { return Ok(None) };
         let pair = files.read()?;
         let tls = Self(Arc::new(Mutex::new(files.server_config(&pair)?)));

@@ -12,7 +12,7 @@ pub use connector::tls_connector;
 
 use actors_context::Context;
 use actors_context::http_client::{
-    DeliveryError, OutboundHttpClient, RemoteFile, WebhookRequest, WebhookResponse,
+    DeliveryError, DownloadHeaders, OutboundHttpClient, RemoteFile, WebhookRequest, WebhookResponse,
 };
 use bytes::Bytes;
 use cells_network::Network;
@@ -168,15 +168,12 @@ impl OutboundHttpClient for HyperHttpClient {
         let client = self.clone();
         async move { Ok(client.deliver(webhook, REDIRECTS_MAX).await?.0) }.boxed()
     }
-    fn download(&self, url: &str) -> BoxFuture<'static, Result<RemoteFile, DeliveryError>> {
-        self.download_with_url(url).map(|result| result.map(|(_, file)| file)).boxed()
-    }
-    fn download_with_url(
+    fn download(
         &self,
         url: &str,
-    ) -> BoxFuture<'static, Result<(String, RemoteFile), DeliveryError>> {
-        let response = download::get(self.clone(), url.to_owned(), Vec::new());
-        response.map(|result| result.map(|response| (response.url, response.file))).boxed()
+        headers: DownloadHeaders,
+    ) -> BoxFuture<'static, Result<RemoteFile, DeliveryError>> {
+        download::get(self.clone(), url.to_owned(), headers).boxed()
     }
 }
 

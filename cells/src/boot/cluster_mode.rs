@@ -175,8 +175,7 @@ async fn join(
 
     let location = Some(regions.location());
     let is_remote = regions.location().is_remote;
-    let links =
-        Arc::new(StreamLinks::start_in_region(host, me.clone(), location, LinkConfig::default(), transport));
+    let links = Arc::new(StreamLinks::start(host, me.clone(), location, LinkConfig::default(), transport));
     store.iter().for_each(|store| links.set_store(store.id));
     if roles.has(Role::Gateway) || roles.has(Role::Channels) {
         links.limit_full_mesh(config.full_mesh_nodes_max);

@@ -187,7 +187,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let transport = TlsTransport::new(host, listener, &loaded.credentials).unwrap();
-        let links = Arc::new(StreamLinks::start(host, me.clone(), LinkConfig::default(), transport));
+        let links = Arc::new(StreamLinks::start(host, me.clone(), None, LinkConfig::default(), transport));
         let link = Address::parse(address.as_str()).unwrap();
         let identity = Identity {
             node: me.id,
@@ -217,7 +217,7 @@ mod tests {
                     fs::remove_file(folder.path().join("n.pem")),
                     fs::remove_file(folder.path().join("n.key")),
                 );
-                create_node_credentials(folder.path(), &node, &[role.to_owned()], now, days)
+                create_node_credentials(folder.path(), &node, None, &[role.to_owned()], now, days)
                     .map(drop)
                     .unwrap();
             };
@@ -232,7 +232,7 @@ mod tests {
             let (mut reloader, address) = start(&host, source).await;
             let links = reloader.links.clone();
             let days = async || {
-                let ends_us: Micros = links.certificate_expiry(&address).await.unwrap();
+                let ends_us: Micros = links.check_certificate(&address).await.unwrap();
                 (ends_us - now).div_ceil(24 * 3600 * 1_000_000)
             };
             assert_eq!(days().await, 90);

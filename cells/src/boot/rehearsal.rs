@@ -3,7 +3,9 @@
 
 use super::BootError;
 use super::database::{StoreFacts, shown_url};
-use actors_context::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest, WebhookResponse};
+use actors_context::http_client::{
+    DeliveryError, DownloadHeaders, OutboundHttpClient, RemoteFile, WebhookRequest, WebhookResponse,
+};
 use actors_sso::ldap::client::{Client, ClientError, Connection, Server};
 use cells_config::Config;
 use cells_machine::data_directory::{DirectoryError, STORE_FILE};
@@ -63,10 +65,7 @@ impl OutboundHttpClient for Offline {
         Box::pin(ready(Err(DeliveryError::Unreached(REFUSAL.to_owned()))))
     }
 
-    fn download(
-        &self,
-        _: &str,
-    ) -> BoxFuture<'static, Result<actors_context::http_client::RemoteFile, DeliveryError>> {
+    fn download(&self, _: &str, _: DownloadHeaders) -> BoxFuture<'static, Result<RemoteFile, DeliveryError>> {
         Box::pin(ready(Err(DeliveryError::Unreached(REFUSAL.to_owned()))))
     }
 }

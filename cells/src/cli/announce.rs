@@ -18,13 +18,8 @@ struct WithRegions<'a> {
 }
 
 /// Prints a banner with the sign-in link on a terminal, or the JSON ready line otherwise. A closed stdout only causes a
-/// warning.
-pub(super) fn announce(ready: &ReadyInfo, sign_in: Option<&str>, telemetry: &Telemetry) {
-    announce_regions(ready, &[], sign_in, telemetry);
-}
-
-/// Like [`announce`], and lists the regions if there are several.
-pub(super) fn announce_regions(
+/// warning. It lists the regions if there are several.
+pub(super) fn announce(
     ready: &ReadyInfo,
     regions: &[RegionReady],
     sign_in: Option<&str>,

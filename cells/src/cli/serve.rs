@@ -40,7 +40,7 @@ impl Serve {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let with_stdin = self.stop_with_stdin;
         let config = cells_config::Config::load(self.sources()?)?;
-        let telemetry = Telemetry::start_for(&config.node, &config.log)?;
+        let telemetry = Telemetry::start(&config.node, &config.log)?;
         let code = serve(config, &telemetry, with_stdin);
         telemetry.flush();
         code
@@ -80,7 +80,7 @@ fn serve(config: cells_config::Config, telemetry: &Telemetry, with_stdin: bool) 
             running = RunningNode::start(host, config, telemetry) => running?,
             () = stop.requested() => return Ok((true, None)),
         };
-        announce(&running.ready, running.sign_in.as_deref(), telemetry);
+        announce(&running.ready, &[], running.sign_in.as_deref(), telemetry);
 
         let eviction = tokio::select! {
             () = stop.requested() => None,

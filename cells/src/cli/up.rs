@@ -1,6 +1,6 @@
 //! `waggle up`: runs a local cluster until it receives a stop signal.
 
-use super::announce::announce_regions;
+use super::announce::announce;
 use super::exit;
 use super::settings::Settings;
 use super::stop::{StopSignal, THREAD_STOP_TIMEOUT};
@@ -102,7 +102,7 @@ impl Up {
             configs.push(config);
         }
 
-        let telemetry = Telemetry::start(&configs[0].log)?;
+        let telemetry = Telemetry::start(&cells_config::Node::default(), &configs[0].log)?;
         let code = up(regions, &telemetry);
         telemetry.flush();
         code
@@ -221,7 +221,7 @@ fn up(mut regions: Vec<(UpOptions, Topology)>, telemetry: &Telemetry) -> anyhow:
             set.context("cannot set the standbys; start again, and run `waggle admin region standby`")?;
         }
         let link = sign_in::of_local_cluster(&cluster.ready);
-        announce_regions(&cluster.ready, cluster.regions(), link.as_deref(), telemetry);
+        announce(&cluster.ready, cluster.regions(), link.as_deref(), telemetry);
 
         tokio::select! {
             () = cluster.watch() => {}

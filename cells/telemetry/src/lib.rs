@@ -48,11 +48,8 @@ pub struct Telemetry {
 
 impl Telemetry {
     /// Starts logging and recording metrics, and logs panics. Call it once per process.
-    pub fn start(log: &Log) -> Result<Self, TelemetryError> {
-        Self::start_for(&Node::default(), log)
-    }
-    /// Like [`Self::start`], but labels the histograms with this node's cell and region.
-    pub fn start_for(node: &Node, log: &Log) -> Result<Self, TelemetryError> {
+    /// The histograms are labelled with the node's cell and region.
+    pub fn start(node: &Node, log: &Log) -> Result<Self, TelemetryError> {
         let filter = EnvFilter::try_new(&log.filter)?;
         // Below this level the library logs every operator connection, and its messages, which contain tokens.
         let filter = filter.add_directive("ractor_cluster=error".parse()?);

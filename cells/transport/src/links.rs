@@ -130,13 +130,8 @@ struct State<A> {
 }
 
 impl<T: Transport> StreamLinks<T> {
-    /// Starts accepting peers as this incarnation of the node.
-    pub fn start(host: &Host, node: Node, config: LinkConfig, transport: T) -> Self {
-        Self::start_in_region(host, node, None, config, transport)
-    }
-
-    /// Like [`Self::start`], for a node that reports its location to its peers.
-    pub fn start_in_region(
+    /// Starts accepting peers as this incarnation of the node. It reports the location, if any, to them.
+    pub fn start(
         host: &Host,
         node: Node,
         location: Option<Location>,

@@ -100,7 +100,7 @@ impl RegionLinks {
             LinkConfig { heartbeat: HEARTBEAT, queue_credits_max: QUEUE_BYTES_MAX, ..LinkConfig::default() };
         let links = |transport| {
             let location = Location { region: region.clone(), is_remote: true };
-            Arc::new(StreamLinks::start_in_region(host, me.clone(), Some(location), config, transport))
+            Arc::new(StreamLinks::start(host, me.clone(), Some(location), config, transport))
         };
 
         let streams = transport.dialler();

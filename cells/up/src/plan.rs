@@ -164,7 +164,7 @@ impl ClusterPlan {
             let roles: Vec<String> = plan.roles(&name).map(str::to_owned).collect();
             let cell = if name == plan.store { None } else { plan.cell(&name) };
             let cell = cell.map(|cell| CellId::parse(&cell)).transpose()?;
-            folder::create_node_credentials_in_cell(
+            folder::create_node_credentials(
                 &credentials,
                 &NodeId::parse(&name)?,
                 cell.as_ref(),

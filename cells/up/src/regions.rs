@@ -6,7 +6,7 @@ use super::metrics_address::metrics_address;
 use super::plan::{RegionAddresses, STORE};
 use super::topology::{Topology, region_name};
 use super::{UpError, UpOptions};
-use cells_http::{config::Config, listener, tls::Tls};
+use cells_http::{Config, listener, tls::Tls};
 use cells_telemetry::ready::{NodeReady, url};
 use cluster::host::Host;
 use serde::Serialize;

@@ -23,7 +23,14 @@ pub(super) fn prepare(
         remove_if_exists(&credentials.join(NAME).with_extension(extension))?;
     }
     let roles = [WITNESS_ROLE.to_owned()];
-    folder::create_node_credentials(&credentials, &NodeId::parse(NAME)?, &roles, now, CERTIFICATE_DAYS)?;
+    folder::create_node_credentials(
+        &credentials,
+        &NodeId::parse(NAME)?,
+        None,
+        &roles,
+        now,
+        CERTIFICATE_DAYS,
+    )?;
 
     let [credentials, directory] = [&credentials, &data].map(|path| path.display().to_string());
     let table = toml::toml! {

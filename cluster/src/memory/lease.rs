@@ -255,7 +255,7 @@ mod tests {
     /// Returns a host on which work has room for 9,100 bytes, and requests for 300 more.
     fn host() -> Host {
         let host = paused::host();
-        host.memory().set_budget_with_headroom(8000, 2000, Vec::new());
+        host.memory().set_budget(8000, 2000, Vec::new());
         host
     }
 

@@ -11,7 +11,7 @@ use crate::world::World;
 use crate::world::machine::MachineId;
 use actors::node::Node;
 use actors_context::http_client::{
-    DeliveryError, OutboundHttpClient, RemoteFile, WebhookRequest, WebhookResponse,
+    DeliveryError, DownloadHeaders, OutboundHttpClient, RemoteFile, WebhookRequest, WebhookResponse,
 };
 use actors_files::FileLimits;
 use actors_files::blobs::BlobReader;
@@ -267,7 +267,11 @@ impl OutboundHttpClient for Peers {
         ready(Ok(WebhookResponse { status: if fails { 500 } else { 200 }, is_final: false, body })).boxed()
     }
 
-    fn download(&self, url: &str) -> BoxFuture<'static, Result<RemoteFile, DeliveryError>> {
+    fn download(
+        &self,
+        url: &str,
+        _: DownloadHeaders,
+    ) -> BoxFuture<'static, Result<RemoteFile, DeliveryError>> {
         let (kind, body): (&str, Vec<u8>) = match url.strip_prefix(provider::ISSUER) {
             Some(path) => ("application/json", provider::serve(path, &Value::Null).to_string().into()),
             None if url.ends_with(".png") => ("image/png", BASE64_STANDARD.decode(PNG).unwrap_or_default()),
@@ -275,7 +279,14 @@ impl OutboundHttpClient for Peers {
             None => ("text/html", PAGE.into()),
         };
         let pieces = stream::iter([Ok(body.into())]).boxed();
-        ready(Ok(RemoteFile { status: 200, content_type: kind.to_owned(), pieces })).boxed()
+        ready(Ok(RemoteFile {
+            url: url.to_owned(),
+            status: 200,
+            content_type: kind.to_owned(),
+            content_encoding: String::new(),
+            pieces,
+        }))
+        .boxed()
     }
 }
 

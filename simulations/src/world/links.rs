@@ -81,7 +81,7 @@ pub(crate) fn join_in_region(
     let listener = Mutex::new(world.listen(machine, PORT));
     let transport =
         SimTransport { world: world.clone(), incarnation, listener, identities: identities.clone() };
-    let links = StreamLinks::start_in_region(host, node, location, config, transport);
+    let links = StreamLinks::start(host, node, location, config, transport);
     peers.iter().for_each(|(peer, there)| links.meet(peer, *there));
     links
 }

@@ -24,7 +24,7 @@ where
 {
     let report = World::simulate(1, TraceLevel::Silent, move |world| async move {
         let host = world.boot(world.machine("node", Hardware::default()));
-        host.memory().set_budget(BUDGET, vec![(Share::Logs, logs_bytes)]);
+        host.memory().set_budget(BUDGET, 0, vec![(Share::Logs, logs_bytes)]);
         let config = Config { channel_idle_ms: 24 * 3_600_000, ..LocalNode::config() };
         let node = LocalNode::start(host, MemoryStore::new(), config).await;
         node.create_workspace(&node.workspace, &["ann", "bob"]).await;

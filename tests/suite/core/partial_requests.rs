@@ -2,7 +2,7 @@
 
 use crate::prelude::in_process::*;
 use actors_store::audit_log;
-use cells_http::{Gateway, config::Config};
+use cells_http::{Config, Gateway};
 use cells_operator::OperatorService;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, UnixListener};

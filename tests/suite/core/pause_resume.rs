@@ -1,7 +1,7 @@
 //! The store reads that sessions cause when their node resumes from a process pause.
 
 use crate::prelude::in_process::*;
-use actors_access::auth::check_token_and_user;
+use actors_access::auth::confirm;
 use actors_model::login::Login;
 
 const SESSIONS: u64 = 400;
@@ -38,7 +38,7 @@ fn login_of_a_deactivated_user_is_invalid_regardless_of_the_token() {
             let change = Command::system("", Operation::ChangeUser { user: user_id("ann"), fields });
             node.context.execute(Context::workspace(&node.workspace), change).await.unwrap();
             for login in &logins {
-                let checked = check_token_and_user(&node.context, login).await;
+                let checked = confirm(&node.context, login).await.map(drop);
                 assert_eq!(checked, expected, "{:?}", login.token_hash);
             }
         }

@@ -1,9 +1,11 @@
 //! Search queries, and the highlighting of their matches.
 
 use actors_model::markup::escaped;
+use actors_model::time_zone::Zone;
 use actors_search::condition::Condition;
 use actors_search::highlight::highlight;
 use actors_search::query::{Query, TERMS_MAX, Term};
+use actors_search::words::language::Language;
 use std::path::Path;
 
 const NOW_US: u64 = 1_795_305_169_000_043;
@@ -27,7 +29,8 @@ pub(super) fn samples(_repository: &Path) -> Vec<Vec<u8>> {
 /// is valid.
 pub(super) fn check(input: &[u8]) -> bool {
     let text = String::from_utf8_lossy(input);
-    let [west, east] = OFFSETS_S.map(|offset_s| Query::parse(&text, NOW_US, offset_s));
+    let [west, east] =
+        OFFSETS_S.map(|offset_s| Query::parse(&text, NOW_US, &Zone::fixed(offset_s), Language::NONE));
     assert_eq!(west.is_ok(), east.is_ok());
     let Ok(query) = west else { return false };
     let terms: Vec<Term> = query.required.into_iter().chain(query.excluded).collect();

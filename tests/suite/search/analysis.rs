@@ -72,7 +72,7 @@ fn unmarked(text: &str) -> String {
 /// Returns whether a case holds without any engine.
 fn holds(language: &str, (query, marked, other): (&str, &str, &str)) -> bool {
     let query =
-        Query::parse_in(query, 0, &actors_model::time_zone::Zone::UTC, Language::parse(language).unwrap())
+        Query::parse(query, 0, &actors_model::time_zone::Zone::UTC, Language::parse(language).unwrap())
             .unwrap();
     let condition = |term| if let Term::Condition(condition) = term { condition } else { panic!("{term:?}") };
     let excluded = query.excluded.into_iter().map(condition).map(Condition::negated);

@@ -1,6 +1,7 @@
 //! Matches links against the domains that an app unfurls.
 
 use actors_context::app_registry::{domain_of, links_to};
+use proto::v1::Content;
 
 fn is_in(url: &str, domain: &str) -> bool {
     domain_of(url, &[domain.to_owned()]).is_some()
@@ -12,7 +13,8 @@ fn finds_only_the_links_to_registered_domains() {
     let text = "<https://example.com/a?b=1&amp;c=2|this> https://notexample.com/ example.com \
         https://example.com.evil.org/ http://wiki.Example.com:80/x is it";
     let expected = ["https://example.com/a?b=1&c=2", "http://wiki.Example.com:80/x"];
-    assert_eq!(links_to(text, &domains), expected.map(|url| (url.to_owned(), &domains[0])));
+    let content = Content { text: text.to_owned(), ..Content::default() };
+    assert_eq!(links_to(&content, &domains), expected.map(|url| (url.to_owned(), &domains[0])));
 }
 
 #[test]

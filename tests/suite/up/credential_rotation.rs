@@ -21,7 +21,7 @@ fn issue(authority: &Path, name: &str, days: u32) -> Result<()> {
     let roles =
         if name == "store" { vec!["store".into()] } else { vec!["gateway".into(), "channels".into()] };
     let now = cells_machine::wall_clock_us();
-    folder::create_node_credentials(authority, &NodeId::parse(name)?, &roles, now, days)?;
+    folder::create_node_credentials(authority, &NodeId::parse(name)?, None, &roles, now, days)?;
     Ok(())
 }
 

@@ -144,7 +144,7 @@ fn only_a_channels_certificate_of_a_listed_region_calls_every_service() {
         let address = listener.local_addr().unwrap().to_string();
         let start = |own: &str, role: &str, peer: &str, listener| {
             let id = NodeId::parse(&format!("{own}-{role}")).unwrap();
-            let issued = authority.issue(&id, &[role.to_owned()], host.now_us(), 1).unwrap();
+            let issued = authority.issue(&id, None, &[role.to_owned()], host.now_us(), 1).unwrap();
             let credentials = Credentials::from_pem(&root.certificate, &issued).unwrap();
             let me = Me { id, boot: BootId(1), cell: CellId::parse(own).unwrap() };
             let peers = vec![(region(peer), address.clone())];

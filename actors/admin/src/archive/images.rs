@@ -191,7 +191,7 @@ fn download_failure(why: impl std::fmt::Display) -> Failure {
 
 async fn download(context: &Context, url: &str) -> Result<Vec<u8>, Failure> {
     let client = context.http_client.get().ok_or_else(|| download_failure("the node is starting"))?;
-    let mut remote = client.download(url).await.map_err(download_failure)?;
+    let mut remote = client.download(url, Vec::new()).await.map_err(download_failure)?;
     if remote.status != 200 {
         return Err(download_failure(format!("HTTP status {}", remote.status)));
     }

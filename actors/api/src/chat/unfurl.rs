@@ -4,7 +4,7 @@ use super::draft;
 use crate::args::{Flag, Json, Time};
 use crate::{ApiResult, Call, access};
 use actors_context::Context;
-use actors_context::app_registry::{app_settings, domain_of, message_links_to};
+use actors_context::app_registry::{app_settings, domain_of, links_to};
 use actors_model::command::{Command, Operation};
 use actors_model::markup;
 use actors_slack::failure::Failure;
@@ -59,7 +59,7 @@ pub async fn unfurl(call: &Call) -> ApiResult {
     let content = row.content.as_ref().ok_or_else(cannot)?;
     let app = app_settings(&call.context, &Context::user(call.workspace(), call.user())).await?;
     let domains = app.unwrap_or_default().unfurl_domains;
-    let announced = message_links_to(content, &domains);
+    let announced = links_to(content, &domains);
 
     // Only a member may name part of the text. Any other caller could guess the words after a link from the result.
     let is_allowed = |link: &String| {

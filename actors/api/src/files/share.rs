@@ -8,6 +8,7 @@ use actors_files::upload::{FileUpload, FileUploadError, sanitize_name};
 use actors_files::{BlobNames, access as files, pipeline, thumbs};
 use actors_model::command::{Command, Operation};
 use actors_model::conversation::files::CONVERSATIONS_MAX;
+use actors_model::conversation::files::message_copy;
 use actors_model::item_table::PutCondition;
 use actors_model::markup;
 use actors_slack::failure::Failure;
@@ -133,7 +134,7 @@ async fn share(
     for (id, title) in &named {
         files.push(complete(call, id, title.clone(), &to).await?);
     }
-    content.files = files.iter().map(pipeline::for_message).collect();
+    content.files = files.iter().map(message_copy).collect();
 
     // The pipeline may have changed these files since an earlier attempt posted them.
     let may_differ = files.iter().any(|file| file.scan != 0 || thumbs::is_image(file));

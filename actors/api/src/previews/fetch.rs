@@ -2,12 +2,13 @@
 //! the redirects.
 
 use super::body::{Compression, Declared, IMAGE_BYTES_MAX, TEXT_BYTES_MAX};
-use super::client::{Client, Response};
 use super::{Image, Preview, oembed, page};
+use actors_context::http_client::{OutboundHttpClient, RemoteFile};
 use actors_files::preview_image;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use cluster::host::Host;
 use futures::StreamExt;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use url::Url;
@@ -43,12 +44,12 @@ enum Download {
 
 pub(super) struct Fetcher {
     host: Host,
-    client: Box<dyn Client>,
+    client: Arc<dyn OutboundHttpClient>,
     decoders: Semaphore,
 }
 
 impl Fetcher {
-    pub(super) fn new(host: Host, client: Box<dyn Client>) -> Self {
+    pub(super) fn new(host: Host, client: Arc<dyn OutboundHttpClient>) -> Self {
         Self { host, client, decoders: Semaphore::new(DECODERS) }
     }
 
@@ -108,9 +109,8 @@ impl Fetcher {
     async fn download(&self, url: &Url, wanted: Wanted) -> Result<Download, String> {
         let received = self.host.timeout(STEP_TIMEOUT, self.receive(url, wanted)).await;
         let (response, declared, mut bytes) = received.map_err(|_| "the download timed out")??;
-        let Response { url, content_encoding, file } = response;
-        let content_type = file.content_type;
-        drop(file.pieces);
+        let RemoteFile { url, content_type, content_encoding, pieces, .. } = response;
+        drop(pieces);
         if let Some(compression) = Compression::of(&content_encoding) {
             bytes = self.decode(move || compression.decompress(&bytes, declared)).await?;
         }
@@ -127,21 +127,22 @@ impl Fetcher {
 
     /// Returns a response and its body as it was sent. It stops reading once the body exceeds its limit.
     #[cluster::boxed]
-    async fn receive(&self, url: &Url, wanted: Wanted) -> Result<(Response, Declared, Vec<u8>), String> {
+    async fn receive(&self, url: &Url, wanted: Wanted) -> Result<(RemoteFile, Declared, Vec<u8>), String> {
         let headers = vec![("accept", wanted.accept()), ("accept-encoding", "gzip, deflate")];
-        let mut response = self.client.get(url.as_str(), headers).await.map_err(|error| error.to_string())?;
-        if response.file.status != 200 {
-            return Err(format!("the response has status {}", response.file.status));
+        let mut response =
+            self.client.download(url.as_str(), headers).await.map_err(|error| error.to_string())?;
+        if response.status != 200 {
+            return Err(format!("the response has status {}", response.status));
         }
         let declared =
-            if wanted == Wanted::Oembed { Declared::Text } else { Declared::of(&response.file.content_type) };
+            if wanted == Wanted::Oembed { Declared::Text } else { Declared::of(&response.content_type) };
         // Compression hides the signature of an image.
         let may_be_image =
             declared == Declared::Other && Compression::of(&response.content_encoding).is_some();
         let limited_as = if may_be_image { Declared::Image } else { declared };
         let mut bytes = Vec::new();
         while bytes.len() <= limited_as.bytes_max(&bytes)
-            && let Some(piece) = response.file.pieces.next().await
+            && let Some(piece) = response.pieces.next().await
         {
             bytes.extend_from_slice(&piece.map_err(|error| error.to_string())?);
         }

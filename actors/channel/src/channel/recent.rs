@@ -270,7 +270,7 @@ mod tests {
         let replayed = recent.after(5, 9).unwrap();
         for form in [WireForm::Proto, WireForm::Json, WireForm::Rtm] {
             let frames =
-                |all: &[Arc<Delivery>]| Vec::from_iter(all.iter().map(|one| one.frames(form).to_vec()));
+                |all: &[Arc<Delivery>]| Vec::from_iter(all.iter().map(|one| one.frames("", form).to_vec()));
             assert_eq!(frames(&replayed), frames(&live[1..]));
         }
         assert!(Arc::ptr_eq(&recent.after(7, 1).unwrap()[0], &replayed[2]));

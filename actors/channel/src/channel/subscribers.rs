@@ -282,7 +282,7 @@ mod tests {
         let to_gateways: Vec<Bytes> = (0..GATEWAYS).map(|_| batch.bytes()).collect();
         let forms = [WireForm::Proto, WireForm::Json, WireForm::Rtm];
         let to_sockets: Vec<Bytes> =
-            (0..GATEWAYS).flat_map(|_| forms.map(|form| events[0].frames(form)[0].clone())).collect();
+            (0..GATEWAYS).flat_map(|_| forms.map(|form| events[0].frames("", form)[0].clone())).collect();
         let encodings =
             |sent: &[Bytes]| sent.iter().map(|bytes| bytes.as_ptr()).collect::<BTreeSet<_>>().len();
         assert_eq!((to_gateways.len(), encodings(&to_gateways)), (GATEWAYS, 1));

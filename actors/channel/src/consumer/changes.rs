@@ -142,20 +142,15 @@ impl ChangeFeed {
         }
     }
 
-    /// Like [`Self::record_takeover_of`], for all slots.
-    pub fn record_takeover(&self) {
-        self.record_takeover_of(&Slot::all().collect());
-    }
-
     /// Records that this node has acquired slots, whose logs a previous owner may have left unread.
-    pub fn record_takeover_of(&self, slots: &BTreeSet<Slot>) {
+    pub fn record_takeover(&self, slots: &BTreeSet<Slot>) {
         for subscriber in self.subscribers.read().iter() {
             subscriber.backlog.request_check(slots.iter().copied());
         }
         self.expects_takeover.send_replace(false);
     }
 
-    /// Makes the consumers' first check wait for [`Self::record_takeover_of`], so that one check serves for both.
+    /// Makes the consumers' first check wait for [`Self::record_takeover`], so that one check serves for both.
     pub fn expect_takeover(&self) {
         self.expects_takeover.send_replace(true);
     }

@@ -45,14 +45,9 @@ pub trait BlobStore: Send + Sync + 'static {
     fn rename(&self, from: &str, to: &str) -> BlobFuture<bool>;
     /// Removes a blob, or a folder with its content. A missing name is not an error.
     fn remove(&self, name: &str) -> BlobFuture<()>;
-    /// Lists the names in a folder, relative to it, including leftovers of unfinished writes.
-    fn list(&self, folder: &str) -> BlobFuture<Vec<String>>;
-    /// Like [`Self::list`], for the names that start with `prefix`.
-    fn list_prefixed(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
-        let all = self.list(folder);
-        let prefix = prefix.to_owned();
-        Box::pin(async move { Ok(all.await?.into_iter().filter(|name| name.starts_with(&prefix)).collect()) })
-    }
+    /// Lists the names in a folder that start with `prefix`, relative to the folder. They include leftovers of
+    /// unfinished writes.
+    fn list(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>>;
 }
 
 /// A streaming write. If dropped before it finishes, it leaves either nothing or an entry that [`BlobStore::list`]

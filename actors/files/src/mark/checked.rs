@@ -290,13 +290,9 @@ impl BlobStore for CheckedStorage {
         self.checked(move |blobs| blobs.remove(&name))
     }
 
-    fn list(&self, folder: &str) -> BlobFuture<Vec<String>> {
-        self.list_prefixed(folder, "")
-    }
-
-    fn list_prefixed(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
+    fn list(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
         let folder = folder.to_owned();
         let prefix = prefix.to_owned();
-        self.checked(move |blobs| blobs.list_prefixed(&folder, &prefix))
+        self.checked(move |blobs| blobs.list(&folder, &prefix))
     }
 }

@@ -73,7 +73,7 @@ impl Storage {
         };
         Ok(name != names.folder()
             && name != names.original()
-            && self.blobs.list(&names.folder()).await?.is_empty())
+            && self.blobs.list(&names.folder(), "").await?.is_empty())
     }
 
     /// Makes a change to a name. If that is completed content, only the home may, and the standby follows.
@@ -127,7 +127,7 @@ impl Storage {
 impl Work for Storage {
     async fn run(&mut self) -> Result<Next> {
         self.check_exclusive().await?;
-        let mut markers = self.blobs.list(MARKERS).await?;
+        let mut markers = self.blobs.list(MARKERS, "").await?;
         metrics::gauge!("waggle_replication_unsent_files").set(markers.len() as f64);
         // Nodes start at different markers, so that they share a backlog.
         let first = self.host.entropy().below(markers.len() as u64 + 1) as usize;
@@ -176,11 +176,8 @@ impl BlobStore for ReplicatedBlobs {
             .change(name, true, |blobs, name| blobs.remove(name).map(|done| done.map(|()| true)).boxed());
         removed.map(|removed| removed.map(drop)).boxed()
     }
-    fn list(&self, folder: &str) -> BlobFuture<Vec<String>> {
-        self.0.blobs.list(folder)
-    }
-    fn list_prefixed(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
-        self.0.blobs.list_prefixed(folder, prefix)
+    fn list(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
+        self.0.blobs.list(folder, prefix)
     }
 }
 

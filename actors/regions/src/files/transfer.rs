@@ -67,14 +67,14 @@ impl Storage {
     }
 
     pub(super) async fn folders(&self, workspace: &WorkspaceId) -> Result<BTreeSet<String>> {
-        let names = self.blobs.list_prefixed(FILES_FOLDER, &format!("{workspace}-")).await?;
+        let names = self.blobs.list(FILES_FOLDER, &format!("{workspace}-")).await?;
         Ok(names.iter().filter_map(|name| name.split('/').next()).map(str::to_owned).collect())
     }
 
     /// Lists the complete blobs in these folders.
     pub(super) async fn names(&self, folders: &[String]) -> Result<BTreeSet<String>> {
         let paths: Vec<String> = folders.iter().map(|folder| format!("{FILES_FOLDER}/{folder}")).collect();
-        let lists: Vec<_> = paths.iter().map(|path| self.blobs.list(path)).collect();
+        let lists: Vec<_> = paths.iter().map(|path| self.blobs.list(path, "")).collect();
         let mut names = BTreeSet::new();
         for (list, path) in try_join_all(lists).await?.iter().zip(&paths) {
             names.extend(list.iter().map(|blob| format!("{path}/{blob}")).filter(|name| is_blob_name(name)));

@@ -7,7 +7,7 @@ use crate::words;
 const NOW: Micros = 1_797_834_000_000_000;
 
 fn parse(text: &str) -> Result<Query, QueryError> {
-    Query::parse(text, NOW, 0)
+    Query::parse(text, NOW, &Zone::UTC, Language::NONE)
 }
 
 fn phrase(text: &str) -> Term {

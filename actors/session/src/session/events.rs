@@ -75,7 +75,7 @@ impl Session {
             self.pings.sent();
             let restricted = delivery.for_login(&self.login);
             let shown = restricted.as_ref().unwrap_or(delivery);
-            let frames = shown.frames_at(&self.context().config.public_url, self.form);
+            let frames = shown.frames(&self.context().config.public_url, self.form);
             self.out.extend(frames.iter().cloned());
         }
         if let (Some(edits), Some(Body::Edited(_) | Body::Deleted(_))) = (&self.edits, &delivery.event.body) {

@@ -47,7 +47,7 @@ async fn in_time(
 
 /// Reads a JSON document.
 pub(super) async fn get<T: DeserializeOwned>(context: &Context, url: &str) -> Result<T, String> {
-    let download = client(context)?.download(&secure(url)?);
+    let download = client(context)?.download(&secure(url)?, Vec::new());
     let read = async {
         let mut file = download.await?;
         let mut body = Vec::new();

@@ -243,7 +243,7 @@ pub async fn restore_to_database(
     })?;
     let request = CopyRequest::new(Location::Directory(folder.path().to_owned()), to, config, false);
     progress.set_style(ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len}")?);
-    Box::pin(store_copy::copy_after(host, &request, Some(backup.restored_with(claim)), progress)).await?;
+    Box::pin(store_copy::copy(host, &request, Some(backup.restored_with(claim)), progress)).await?;
     // A directory with a store of its own has only lent its space.
     let stores = [directory.path().join(STORE_FILE), up_store_folder(directory.path()).join(STORE_FILE)];
     if !stores.iter().any(|file| file.exists())

@@ -153,10 +153,7 @@ impl BlobStore for S3Blobs {
             none_if_missing(store.delete(&name).await).map(drop)
         })
     }
-    fn list(&self, folder: &str) -> BlobFuture<Vec<String>> {
-        self.list_prefixed(folder, "")
-    }
-    fn list_prefixed(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
+    fn list(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
         let (bucket, root) = self.bucket.clone();
         let start = format!("{root}/{folder}/{prefix}").trim_start_matches('/').to_owned();
         self.guarded(async move {

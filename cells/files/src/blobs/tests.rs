@@ -10,7 +10,7 @@ async fn all(blobs: &dyn BlobStore, name: &str, range: Option<Range<u64>>) -> Op
 
 /// Checks the contract that every blob store must satisfy.
 async fn contract(blobs: &dyn BlobStore) {
-    assert_eq!(blobs.list("new").await, Ok(Vec::new()));
+    assert_eq!(blobs.list("new", "").await, Ok(Vec::new()));
     assert_eq!(blobs.keep("new/a", "one".into()).await, Ok(true));
     assert_eq!(blobs.keep("new/a", "two".into()).await, Ok(false));
     assert_eq!(all(blobs, "new/a", None).await, Some(b"one".to_vec()));
@@ -32,16 +32,16 @@ async fn contract(blobs: &dyn BlobStore) {
     assert_eq!(blobs.rename("new/b", "kept/f/whole").await, Ok(true));
     assert_eq!(blobs.rename("new/b", "kept/f/whole").await, Ok(false), "the blob was already renamed");
     assert!(all(blobs, "kept/f/whole", None).await == Some(contents));
-    let mut names = blobs.list("new").await.unwrap();
+    let mut names = blobs.list("new", "").await.unwrap();
     names.sort();
     assert_eq!(names, ["a"]);
-    assert_eq!(blobs.list_prefixed("new", "a").await, Ok(names));
-    assert_eq!(blobs.list_prefixed("new", "b").await, Ok(Vec::new()));
+    assert_eq!(blobs.list("new", "a").await, Ok(names));
+    assert_eq!(blobs.list("new", "b").await, Ok(Vec::new()));
     for name in ["kept/f", "new/a", "new/nothing"] {
         assert_eq!(blobs.remove(name).await, Ok(()));
     }
     assert_eq!(all(blobs, "kept/f/whole", None).await, None);
-    assert_eq!(blobs.list("new").await, Ok(Vec::new()));
+    assert_eq!(blobs.list("new", "").await, Ok(Vec::new()));
 }
 
 #[test]
@@ -63,10 +63,10 @@ fn partial_write_is_listed_and_removable_after_a_crash() {
         let mut writing = blobs.write("new/a").await.unwrap();
         writing.write(vec![1; PART_BYTES].into()).await.unwrap();
         std::mem::forget(writing); // a crash runs no destructors
-        let left = blobs.list("new").await.unwrap();
+        let left = blobs.list("new", "").await.unwrap();
         assert_eq!(left, ["a#1"]);
         blobs.remove("new/a#1").await.unwrap();
-        assert_eq!(blobs.list("new").await, Ok(Vec::new()));
+        assert_eq!(blobs.list("new", "").await, Ok(Vec::new()));
     });
 }
 

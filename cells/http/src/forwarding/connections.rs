@@ -1,7 +1,7 @@
 //! The pool of HTTP connections to other regions' gateways.
 
 use super::{PAUSE_WAIT_MAX, PeerRegions};
-use crate::config::Config;
+use crate::Config;
 use crate::count_refusal;
 use crate::proxy::{Connection, RequestBody, SendError, SendResult};
 use cluster::host::Host;

@@ -1,6 +1,6 @@
 //! Reads and checks the files of `gateway.tls_cert` and `gateway.tls_key`.
 
-use crate::config::Config;
+use crate::Config;
 use proto::ts::Micros;
 use rustls::{
     ServerConfig,

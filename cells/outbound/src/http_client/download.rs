@@ -1,10 +1,9 @@
 //! Downloads a file through the address guard, which also checks the target of every redirect.
 
 use super::{HyperHttpClient, Target, host_header};
-use actors_api::previews::client::{Client, Response};
-use actors_context::http_client::{DeliveryError, RemoteFile};
+use actors_context::http_client::{DeliveryError, DownloadHeaders, RemoteFile};
 use bytes::Bytes;
-use futures::{FutureExt, StreamExt, TryStreamExt, future::BoxFuture};
+use futures::{StreamExt, TryStreamExt};
 use http_body_util::{BodyExt, Full};
 use hyper::{Request, header};
 use url::Url;
@@ -12,22 +11,12 @@ use url::Url;
 /// Maximum number of redirects that one download follows.
 const REDIRECTS_MAX: usize = 5;
 
-impl Client for HyperHttpClient {
-    fn get(
-        &self,
-        url: &str,
-        headers: Vec<(&'static str, &'static str)>,
-    ) -> BoxFuture<'static, Result<Response, DeliveryError>> {
-        get(self.clone(), url.to_owned(), headers).boxed()
-    }
-}
-
-/// Returns the last redirect's URL and its response. No error quotes a URL, because its query may hold a token.
+/// Returns the response after the last redirect. No error quotes a URL, because its query may hold a token.
 pub(super) async fn get(
     client: HyperHttpClient,
     url: String,
-    headers: Vec<(&'static str, &'static str)>,
-) -> Result<Response, DeliveryError> {
+    headers: DownloadHeaders,
+) -> Result<RemoteFile, DeliveryError> {
     let invalid = |why: &dyn std::fmt::Display| DeliveryError::Unreached(format!("invalid URL: {why}"));
     // Parsing encodes the spaces and other characters that file names have.
     let mut url = Url::parse(&url).map_err(|error| invalid(&error))?;
@@ -49,9 +38,9 @@ pub(super) async fn get(
             let lost = |error: hyper::Error| DeliveryError::Lost(format!("the connection was lost: {error}"));
             let pieces = StreamExt::boxed(TryStreamExt::map_err(body.into_data_stream(), lost));
             let content_type = text(header::CONTENT_TYPE).unwrap_or_default().to_ascii_lowercase();
-            let encoding = text(header::CONTENT_ENCODING).unwrap_or_default().to_ascii_lowercase();
-            let file = RemoteFile { status: head.status.as_u16(), content_type, pieces };
-            return Ok(Response::new(url.into(), file, encoding));
+            let content_encoding = text(header::CONTENT_ENCODING).unwrap_or_default().to_ascii_lowercase();
+            let status = head.status.as_u16();
+            return Ok(RemoteFile { url: url.into(), status, content_type, content_encoding, pieces });
         };
 
         let next = url.join(&location).map_err(|error| invalid(&error))?;

@@ -127,7 +127,7 @@ impl Cert {
             roles = ROLES.map(str::to_owned).into();
         }
         let [authority, certificate, key] =
-            folder::create_node_credentials_in_cell(&credentials, &name, cell.as_ref(), &roles, now, days)?;
+            folder::create_node_credentials(&credentials, &name, cell.as_ref(), &roles, now, days)?;
         let gossip = credentials.join(GOSSIP_KEYS_FILE);
         Ok(json!({
             "id": certificate, "key": key, "authority": authority, "gossip": gossip, "roles": roles, "cell": cell,

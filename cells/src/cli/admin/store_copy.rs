@@ -55,7 +55,7 @@ impl StoreCopy {
         let style = ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len}, {eta} left")?;
         let progress = ProgressBar::no_length().with_style(style).with_finish(ProgressFinish::AndClear);
         let machine = Machine::start(Threads { shards: 1, ..Threads::default() })?;
-        machine.block_on(store_copy::copy(&machine.host(), &request, &progress))
+        machine.block_on(store_copy::copy(&machine.host(), &request, None, &progress))
     }
 }
 

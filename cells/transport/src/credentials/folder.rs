@@ -80,19 +80,9 @@ pub fn create_ca(folder: &Path, now: Micros) -> Result<(), CredentialFileError> 
 
 /// Issues a node's certificate and key in the CA's folder. Replaces existing ones only if they expire soon or have
 /// expired. Returns the files that the node needs.
+///
+/// A certificate that names a cell also replaces one that names none.
 pub fn create_node_credentials(
-    folder: &Path,
-    node: &NodeId,
-    roles: &[String],
-    now: Micros,
-    days: u32,
-) -> Result<[PathBuf; 3], CredentialFileError> {
-    create_node_credentials_in_cell(folder, node, None, roles, now, days)
-}
-
-/// Like [`create_node_credentials`], with a certificate that names the cell. Such a certificate also replaces one that
-/// names no cell.
-pub fn create_node_credentials_in_cell(
     folder: &Path,
     node: &NodeId,
     cell: Option<&CellId>,
@@ -102,7 +92,7 @@ pub fn create_node_credentials_in_cell(
 ) -> Result<[PathBuf; 3], CredentialFileError> {
     let [authority, certificate, key] = files(folder, node);
     let issuer = CertificateAuthority::from_key(&text(&folder.join(AUTHORITY_KEY_FILE))?)?;
-    let issued = issuer.issue_in_cell(node, cell, roles, now, days)?;
+    let issued = issuer.issue(node, cell, roles, now, days)?;
     let is_replaced = |old: Credentials| {
         let gains_cell = cell.is_some() && matches!(old.cell(), Ok(None));
         gains_cell || old.expires_us().is_ok_and(|ends_us| expires_soon(ends_us, now))

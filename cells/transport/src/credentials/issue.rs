@@ -42,19 +42,8 @@ impl CertificateAuthority {
         Ok(Self(Issuer::new(ca_params(), KeyPair::from_pem(key)?)))
     }
 
-    /// Issues a certificate for a node with these roles.
+    /// Issues a certificate for a node with these roles. With a cell, it is valid only for a node of that cell.
     pub fn issue(
-        &self,
-        node: &NodeId,
-        roles: &[String],
-        now: Micros,
-        days: u32,
-    ) -> Result<IssuedCertificate, Error> {
-        self.issue_in_cell(node, None, roles, now, days)
-    }
-
-    /// Like [`Self::issue`]. With a cell, the certificate is valid only for a node of that cell.
-    pub(crate) fn issue_in_cell(
         &self,
         node: &NodeId,
         cell: Option<&CellId>,

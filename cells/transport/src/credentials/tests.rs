@@ -18,7 +18,7 @@ fn roles() -> Vec<String> {
 #[test]
 fn a_certificate_names_its_node_and_its_roles() {
     let (authority, issued_ca) = CertificateAuthority::generate(NOW).unwrap();
-    let issued = authority.issue(&node("Node_1.eu-a"), &roles(), NOW, 90).unwrap();
+    let issued = authority.issue(&node("Node_1.eu-a"), None, &roles(), NOW, 90).unwrap();
     let credentials = Credentials::from_pem(&issued_ca.certificate, &issued).unwrap();
     assert_eq!(credentials.node().unwrap(), node("Node_1.eu-a"));
     assert_eq!(credentials.roles().unwrap().to_string(), roles().join(", "));
@@ -31,7 +31,7 @@ fn a_certificate_names_its_node_and_its_roles() {
 fn keys_are_private_and_existing_files_are_not_overwritten() {
     let folder = tempfile::tempdir().unwrap();
     create_ca(folder.path(), NOW).unwrap();
-    let files = create_node_credentials(folder.path(), &node("n"), &roles(), NOW, 90).unwrap();
+    let files = create_node_credentials(folder.path(), &node("n"), None, &roles(), NOW, 90).unwrap();
     for secret in
         [folder.path().join(AUTHORITY_KEY_FILE), folder.path().join(GOSSIP_KEYS_FILE), files[2].clone()]
     {
@@ -40,7 +40,7 @@ fn keys_are_private_and_existing_files_are_not_overwritten() {
     let before = fs::read(&files[1]).unwrap();
     for again in [
         create_ca(folder.path(), NOW),
-        create_node_credentials(folder.path(), &node("n"), &[], NOW, 1).map(drop),
+        create_node_credentials(folder.path(), &node("n"), None, &[], NOW, 1).map(drop),
     ] {
         assert!(again.unwrap_err().to_string().contains(".key"), "the error names the existing file");
     }
@@ -52,7 +52,7 @@ fn keys_are_private_and_existing_files_are_not_overwritten() {
 fn certificate_can_be_reissued_a_month_before_expiry() {
     let folder = tempfile::tempdir().unwrap();
     create_ca(folder.path(), NOW).unwrap();
-    let make = |now| create_node_credentials(folder.path(), &node("n"), &roles(), now, 90).map(drop);
+    let make = |now| create_node_credentials(folder.path(), &node("n"), None, &roles(), now, 90).map(drop);
     let ends_us = || read(folder.path(), &node("n")).unwrap().expires_us().unwrap();
     make(NOW).unwrap();
     assert!(make(NOW + 60 * DAY_US).unwrap_err().to_string().contains("n.key"));
@@ -68,7 +68,7 @@ fn errors_name_missing_invalid_or_foreign_files() {
     let folder = tempfile::tempdir().unwrap();
     create_ca(folder.path(), NOW).unwrap();
     let [_, certificate, key] =
-        create_node_credentials(folder.path(), &node("n"), &roles(), NOW, 90).unwrap();
+        create_node_credentials(folder.path(), &node("n"), None, &roles(), NOW, 90).unwrap();
     let message = |error: CredentialFileError| error.to_string();
     assert!(message(read(folder.path(), &node("m")).unwrap_err()).contains("m.pem"));
     fs::rename(&certificate, folder.path().join("m.pem")).unwrap();

@@ -40,7 +40,8 @@ impl TestPki {
     /// Returns node credentials that were issued `days_ago` days ago and are valid for 90 days.
     fn credentials(&self, node: &NodeId, days_ago: u64) -> Credentials {
         let roles = ["gateway", "sorcerer"].map(str::to_owned);
-        let issued = self.authority.issue(node, &roles, self.host.now_us() - days_ago * DAY_US, 90).unwrap();
+        let issued =
+            self.authority.issue(node, None, &roles, self.host.now_us() - days_ago * DAY_US, 90).unwrap();
         Credentials::from_pem(&self.certificate, &issued).unwrap()
     }
     /// Starts a node on a free port.
@@ -48,7 +49,7 @@ impl TestPki {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let transport = TlsTransport::new(&self.host, listener, presented).unwrap();
-        let links = Arc::new(StreamLinks::start(&self.host, node.clone(), config, transport));
+        let links = Arc::new(StreamLinks::start(&self.host, node.clone(), None, config, transport));
         TestNode { node, links, address }
     }
     /// Starts a node that presents its own credentials.
@@ -204,7 +205,7 @@ fn rejects_foreign_and_expired_certificates() {
         let there = pki.honest(incarnation(1, 1)).await;
         let other_pki = TestPki::new(pki.host.clone());
         let mut untrusted = vec![(other_pki.credentials(&id(0), 0), "from another cluster")];
-        let foreign = other_pki.authority.issue(&id(0), &[], pki.host.now_us(), 90).unwrap();
+        let foreign = other_pki.authority.issue(&id(0), None, &[], pki.host.now_us(), 90).unwrap();
         untrusted.push((
             Credentials::from_pem(&pki.certificate, &foreign).unwrap(),
             "that trusts our CA but has a foreign certificate",
@@ -228,7 +229,7 @@ fn ca_rotation_keeps_links_and_rejects_the_old_ca() {
         here.links.meet(&id(1), there.address.clone());
         assert_eq!((here.links.next().await, there.links.next().await), (Some(up(1, 1)), Some(up(0, 1))));
         let presented = |authorities: &str, issuer: &TestPki, node: &NodeId| {
-            let issued = issuer.authority.issue(node, &[], old.host.now_us(), 90).unwrap();
+            let issued = issuer.authority.issue(node, None, &[], old.host.now_us(), 90).unwrap();
             Credentials::from_pem(authorities, &issued).unwrap()
         };
         let both = format!("{}{}", old.certificate, new.certificate);
@@ -278,7 +279,7 @@ fn each_authentication_failure_has_its_own_label() {
         // Returns the label under which the listener classifies the next failure.
         let refused = async || transport.accept().await.unwrap().await.map(drop).unwrap_err().metric_label();
         let other_pki = TestPki::new(pki.host.clone());
-        let foreign = other_pki.authority.issue(&id(0), &[], pki.host.now_us(), 90).unwrap();
+        let foreign = other_pki.authority.issue(&id(0), None, &[], pki.host.now_us(), 90).unwrap();
         let believer = Credentials::from_pem(&pki.certificate, &foreign).unwrap();
         let untrusted = [
             (pki.credentials(&id(0), 91), "expired"),
@@ -400,8 +401,7 @@ fn cells_link_if_a_certificate_names_one_and_none_names_another() {
         let start = async |at, configured, certified| {
             let node = Node { cell: cell(configured).unwrap(), ..incarnation(at, 1) };
             let now = pki.host.now_us();
-            let issued =
-                pki.authority.issue_in_cell(&node.id, cell(certified).as_ref(), &[], now, 90).unwrap();
+            let issued = pki.authority.issue(&node.id, cell(certified).as_ref(), &[], now, 90).unwrap();
             pki.start(node, &Credentials::from_pem(&pki.certificate, &issued).unwrap(), config()).await
         };
         for (ours, (configured, theirs), refusal) in [

@@ -252,13 +252,8 @@ impl StreamLinks<TlsTransport> {
         self.0.transport.rejection.lock().clone()
     }
 
-    /// Returns the expiry time of the certificate currently presented at an address. Returns `None` if no cluster node
-    /// responds there, or if it rejects this node.
-    pub async fn certificate_expiry(&self, address: &String) -> Option<Micros> {
-        self.check_certificate(address).await.ok()
-    }
-
-    /// Like [`Self::certificate_expiry`], with the reason for a failure.
+    /// Returns the expiry time of the certificate currently presented at an address. Fails if no cluster node responds
+    /// there, or if it rejects this node.
     #[cluster::boxed]
     pub async fn check_certificate(&self, address: &String) -> Result<Micros, HandshakeError> {
         match self.0.start_query(address).await {

@@ -12,8 +12,8 @@ use crate::world::links;
 use crate::world::machine::{Crash, MachineId, MachineIncarnation};
 use crate::world::report::{Checked, Violation};
 use actors::node::Node;
+use cells_http::Config;
 use cells_http::Gateway;
-use cells_http::config::Config;
 use cluster::host::Host;
 use cluster::memory::Share;
 use cluster::node::{BootId, CellId, Node as Me};
@@ -74,7 +74,7 @@ impl Deployment {
         self.world.count("boots", 1);
         if self.is_memory_tight && host.entropy().below(2) == 0 {
             let shares = vec![(Share::Logs, TINY_BUDGET_BYTES), (Share::Views, 4096), (Share::History, 4096)];
-            host.memory().set_budget(TINY_BUDGET_BYTES as u64, shares);
+            host.memory().set_budget(TINY_BUDGET_BYTES as u64, 0, shares);
         }
         if let Some(point) = node_slot.take_crash_point() {
             self.world.crash_at(machine, point, 1, Crash::Process);

@@ -110,7 +110,7 @@ async fn resume_from_cursors(
     let swept = || world.metrics().sum("waggle_consumer_swept_slots_total");
     let all: BTreeSet<Slot> = Slot::all().collect();
     let used = fixture.store.newest_changes(&all).await.ok().flatten().map(|slots| slots.len());
-    fixture.running().for_each(|(_, node)| node.context.router.changes().record_takeover());
+    fixture.running().for_each(|(_, node)| node.context.router.changes().record_takeover(&all));
     until_checked(fixture).await?;
     let before = swept();
     let outage = Some(Duration::from_millis(FAULT_MS_MAX / 4));

@@ -43,7 +43,7 @@ impl BlobStore for MountPoint {
         self.visible().remove(name)
     }
 
-    fn list(&self, folder: &str) -> BlobFuture<Vec<String>> {
-        self.visible().list(folder)
+    fn list(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
+        self.visible().list(folder, prefix)
     }
 }

@@ -83,7 +83,7 @@ pub(super) fn me() -> Result<Node> {
 pub(super) fn credentials(folder: &Path, role: &str, made_us: Micros) -> Result<Credentials> {
     let text = |file| fs::read_to_string(folder.join(file));
     let authority = CertificateAuthority::from_key(&text(AUTHORITY_KEY_FILE)?)?;
-    let issued = authority.issue(&me()?.id, &[role.to_owned()], made_us, DAYS)?;
+    let issued = authority.issue(&me()?.id, None, &[role.to_owned()], made_us, DAYS)?;
     Ok(Credentials::from_pem(&text(AUTHORITY_FILE)?, &issued)?)
 }
 
