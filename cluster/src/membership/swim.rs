@@ -272,6 +272,10 @@ impl Swim {
             // changed.
             tracing::debug!(%error, "ignored a gossip message");
         }
+        // A change of identity cancels foca's timers until a member sends something, and no member does if all believe
+        // this node dead. An empty update starts them again.
+        let restarted = self.foca.apply_many(std::iter::empty(), false, &mut runtime);
+        restarted.expect("an empty update cannot fail");
 
         let EffectCollector { mut effects, down_notices, .. } = runtime;
         for (to, data) in down_notices {

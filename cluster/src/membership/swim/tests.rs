@@ -194,6 +194,32 @@ fn node_declared_dead_rejoins_with_the_same_incarnation() {
 }
 
 #[test]
+fn node_rejoins_although_no_peer_hears_its_renewal() {
+    for seed in 0..10 {
+        let mut cell = TestCluster::new(seed, 3);
+        cell.run(5 * SECOND);
+
+        // A paused process resumes, outranks the one that has replaced it, and stops. The peers believe it, and so no
+        // longer send to the replacement.
+        let paused = identity(3, "n2", 99, 2000);
+        cell.nodes.push(None);
+        for peer in 0..2 {
+            let effects = cell.nodes[peer].as_mut().unwrap().introduce(vec![paused.clone()]);
+            cell.apply_effects(peer, effects);
+        }
+        cell.cut.insert(2);
+        let conflict = framed(NAME_CONFLICT, &postcard::to_allocvec(&paused).unwrap());
+        let effects = cell.nodes[2].as_mut().unwrap().receive(&node_address(0), &conflict);
+        cell.apply_effects(2, effects);
+        cell.run(SECOND / 10);
+        cell.cut.clear();
+
+        cell.run(20 * SECOND);
+        assert!(cell.agree(), "seed {seed}: {:?}", cell.sees(0));
+    }
+}
+
+#[test]
 fn isolated_node_waits_longer_before_declaring_peers_dead() {
     let taken_for_dead = |seed, damped| {
         let mut cell = TestCluster::new(seed, 12);
