@@ -54,6 +54,12 @@ impl Leased {
         self.children.iter().filter_map(Weak::upgrade).collect()
     }
 
+    /// Returns whether running work may be the reason that there is no room for this need.
+    fn holds_up(&self, budget: &Budget, resident: u64, need: Need) -> bool {
+        let room_afterwards = Self::default().room(budget, resident.saturating_sub(self.of_work()), need.kind);
+        self.bytes[Kind::Lasting as usize] > 0 || (self.of_work() > 0 && need.min <= room_afterwards)
+    }
+
     /// Returns the size of the largest lease of this kind that fits now.
     fn room(&self, budget: &Budget, resident: u64, kind: Kind) -> u64 {
         let part = |percent: u64| (budget.bytes + budget.headroom) / 100 * percent;
@@ -100,7 +106,7 @@ pub struct Patience {
 }
 
 impl Patience {
-    /// Describes work for which nobody waits. Its time starts only when no lasting work holds memory.
+    /// Describes work for which nobody waits. Its time starts only when no other work holds it up.
     pub const fn in_background(time: Duration) -> Self {
         Self { time, is_background: true }
     }
@@ -152,10 +158,11 @@ impl Lease {
         let mut until = host.monotonic() + patience.time;
         let can_ever_fit = need.min <= Leased::default().room(budget, 0, need.kind);
         loop {
-            if patience.is_background && host.memory().leased.lock().bytes[Kind::Lasting as usize] > 0 {
+            let resident = host.resident_bytes().unwrap_or(0);
+            if patience.is_background && host.memory().leased.lock().holds_up(budget, resident, need) {
                 until = host.monotonic() + patience.time;
             }
-            match lease.try_fill(budget, host.resident_bytes().unwrap_or(0), need) {
+            match lease.try_fill(budget, resident, need) {
                 Ok(()) => return Ok(lease),
                 Err(_) if can_ever_fit && host.monotonic() < until => host.sleep(POLL_INTERVAL).await,
                 Err(no_room) => return Err(count(no_room, "work")),
@@ -294,15 +301,26 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn background_work_outwaits_lasting_work() {
+    async fn background_work_outwaits_other_work() {
         let host = host();
-        let lasting = Lease::take(&host, Need::exactly(5000).lasting(), PATIENCE).await.unwrap();
-        let finish = async {
-            host.sleep(10 * PATIENCE).await;
-            drop(lasting);
-        };
-        let waiting = Lease::take(&host, Need::exactly(5000), Patience::in_background(PATIENCE));
-        assert!(join(finish, waiting).await.1.is_ok());
+        let need = Need::exactly(5000);
+        for other in [need, need.lasting()] {
+            let other = Lease::take(&host, other, PATIENCE).await.unwrap();
+            let finish = async {
+                host.sleep(10 * PATIENCE).await;
+                drop(other);
+            };
+            let waiting = Lease::take(&host, need, Patience::in_background(PATIENCE));
+            assert!(join(finish, waiting).await.1.is_ok());
+        }
+    }
+
+    #[test]
+    fn brief_work_holds_up_only_what_fits_after_it() {
+        let budget = Budget { bytes: 8000, headroom: 2000, shares: Vec::new() };
+        let leased = Leased { bytes: [0, 1000, 0], children: Vec::new() };
+        let held_up = [4100, 4101].map(|bytes| leased.holds_up(&budget, 6000, Need::exactly(bytes)));
+        assert_eq!(held_up, [true, false]);
     }
 
     #[tokio::test(start_paused = true)]
