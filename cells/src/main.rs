@@ -1,6 +1,7 @@
 //! The `waggle` binary.
 
 use cells::cli::Cli;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory, FromArgMatches};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode};
@@ -60,6 +61,20 @@ fn restart_with_allocator_options() {
 }
 
 fn parse_arguments() -> Cli {
-    let mut matches = Cli::command().long_version(LONG_VERSION).get_matches();
+    let matches = Cli::command().long_version(LONG_VERSION).try_get_matches();
+    let mut matches = matches.unwrap_or_else(|error| without_stray_value(error).exit());
     Cli::from_arg_matches_mut(&mut matches).unwrap_or_else(|error| error.format(&mut Cli::command()).exit())
+}
+
+/// Hides an unexpected word beside `--set`. It is usually a value that a space has cut off, and may be a secret.
+fn without_stray_value(mut error: clap::Error) -> clap::Error {
+    let is_word =
+        error.get(ContextKind::InvalidArg).is_some_and(|argument| !argument.to_string().starts_with('-'));
+    let has_set = std::env::args_os().any(|argument| argument.as_encoded_bytes().starts_with(b"--set"));
+    if error.kind() == ErrorKind::UnknownArgument && is_word && has_set {
+        let tip = "--set takes SECTION.KEY=VALUE as one argument; quote it if it has a space";
+        error.insert(ContextKind::InvalidArg, ContextValue::String("...".to_owned()));
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    }
+    error
 }

@@ -194,6 +194,35 @@ fn no_error_repeats_the_text_of_a_setting() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test]
+async fn a_value_that_a_space_cuts_from_its_setting_is_not_printed() -> Result<()> {
+    for set in ["files.cdn_secret", "files.cdn_secret=", "files.cdn_secret=a"] {
+        let refusal = waggle_ok(&["serve", "--set", set, "hunter2"], &[]).await.unwrap_err().to_string();
+        assert!(refusal.contains("as one argument") && !refusal.contains("hunter2"), "{refusal}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_variable_with_one_underscore_is_refused_unless_its_setting_is_given() -> Result<()> {
+    let load = |variable: &str, sets| {
+        let environment = vec![(variable.to_owned(), "hunter2".to_owned())];
+        Config::load(Sources { environment, sets, ..Sources::default() })
+    };
+    for (section, keys) in &as_table(Config::default()) {
+        for key in keys.as_table().context("a section")?.keys() {
+            let [wrong, right] = ["_", "__"].map(|gap| format!("WAGGLE_{section}{gap}{key}").to_uppercase());
+            let error = load(&wrong, Vec::new()).unwrap_err().to_string();
+            assert!(error.starts_with(&format!("{wrong} sets nothing: write {right},")), "{error}");
+        }
+    }
+
+    assert_eq!(load("WAGGLE_NODE_NAME", vec!["node.name=a".to_owned()])?.node.name, "a");
+    // Kubernetes sets such variables for each service.
+    load("WAGGLE_GATEWAY_PORT", Vec::new())?;
+    Ok(())
+}
+
 /// Each setting that names a file with a secret, and the settings with which a node reads it. `PEM` is a certificate.
 const SECRET_FILES: [(&str, &str); 14] = [
     ("bus.password_file", "bus.url=redis://127.0.0.1:1"),

@@ -32,7 +32,11 @@ pub fn environment() -> Result<Vec<(String, String)>, ConfigError> {
     let mut variables = Vec::new();
     for (name, value) in std::env::vars_os() {
         let name = name.to_string_lossy().into_owned();
-        if name == DATA_VARIABLE || name.starts_with(S3_PREFIX) || setting_of(&name).is_some() {
+        if name == DATA_VARIABLE
+            || name.starts_with(S3_PREFIX)
+            || setting_of(&name).is_some()
+            || misspelt_setting_of(&name).is_some()
+        {
             let value = value.into_string();
             let value = value.map_err(|_| ConfigError::Value(name.clone(), "it is not UTF-8".to_owned()))?;
             variables.push((name, value));
@@ -86,6 +90,15 @@ impl Sources {
         }
 
         let given = names_in(&table);
+        // A script may use such a name for its own purpose, and pass the value on.
+        for (name, _) in &self.environment {
+            if let Some(setting) = misspelt_setting_of(name).filter(|setting| !given.contains(setting)) {
+                let meant = setting.replace('.', "__").to_uppercase();
+                return Err(ConfigError::Senseless(format!(
+                    "{name} sets nothing: write {PREFIX}{meant}, with two underscores after the section"
+                )));
+            }
+        }
         Ok(Config { given, ..parse(table).map_err(ConfigError::Senseless)? })
     }
 }
@@ -117,6 +130,13 @@ fn parse(table: Table) -> Result<Config, String> {
 fn setting_of(variable: &str) -> Option<(String, String)> {
     let (section, key) = variable.strip_prefix(PREFIX)?.split_once("__")?;
     Some((section.to_lowercase(), key.to_lowercase()))
+}
+
+/// Returns the setting, as `section.key`, that a variable would name if it had two underscores after the section.
+fn misspelt_setting_of(variable: &str) -> Option<String> {
+    let name = variable.strip_prefix(PREFIX)?.to_lowercase();
+    let (section, key) = name.split_once('_')?;
+    default_of(&defaults(), section, key).map(|_| format!("{section}.{key}"))
 }
 
 /// Reads the file. An error has the number of its line.
