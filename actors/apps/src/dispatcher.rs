@@ -180,8 +180,8 @@ impl AppDispatcher {
 
         // From here on, a joining connection finds this dispatcher stopped and starts a new one.
         mailbox.close();
-        if let Some(feed) = self.myself.upgrade() {
-            crate::AppDispatchers::of(&self.context).remove(&self.login, &feed);
+        if let Some(dispatcher) = self.myself.upgrade() {
+            crate::AppDispatchers::of(&self.context).remove(&self.login, &dispatcher);
         }
         if self.is_dirty && self.is_at_home().await {
             self.checkpoint().write().await;
@@ -481,8 +481,8 @@ impl AppDispatcher {
             let myself = self.myself.clone();
             self.context.host.spawn("app progress", async move {
                 let is_done = note.write().await;
-                if let Some(feed) = myself.upgrade() {
-                    let _ = feed.send(ToAppDispatcher::Saved(is_done)).await;
+                if let Some(dispatcher) = myself.upgrade() {
+                    let _ = dispatcher.send(ToAppDispatcher::Saved(is_done)).await;
                 }
             });
         }

@@ -167,7 +167,7 @@ impl HttpDelivery {
         &self,
         lane: Lane,
         app: &App,
-        feed: mpsc::Sender<ToAppDispatcher>,
+        dispatcher: mpsc::Sender<ToAppDispatcher>,
         failure_rate: Option<&Arc<Mutex<FailureRate>>>,
         stop: &CancellationToken,
     ) {
@@ -175,7 +175,10 @@ impl HttpDelivery {
         // One event can produce several envelopes.
         let (line, mut deliveries) = mpsc::channel(2 * PENDING_MAX);
         let (answer, joined) = oneshot::channel();
-        if feed.send(ToAppDispatcher::Join(JoinRequest { number, sender: line, answer, lane })).await.is_err()
+        if dispatcher
+            .send(ToAppDispatcher::Join(JoinRequest { number, sender: line, answer, lane }))
+            .await
+            .is_err()
             || joined.await.ok().flatten().is_none()
         {
             return self.context.host.sleep(BACKOFF_INITIAL).await;
@@ -194,7 +197,7 @@ impl HttpDelivery {
                     // dispatcher.
                     Some(ToAppConnection::Disconnect(_)) | None => {
                         wait_for_in_flight(&permits).await;
-                        let _ = feed.send(ToAppDispatcher::Leave(number)).await;
+                        let _ = dispatcher.send(ToAppDispatcher::Leave(number)).await;
                         return self.pause(POLL_INTERVAL, stop).await;
                     }
                     Some(ToAppConnection::Joined(_) | ToAppConnection::DeliverText(_)) => continue,
@@ -204,7 +207,7 @@ impl HttpDelivery {
             let Ok(permit) = permits.clone().acquire_owned().await else { break };
             let letter = self.envelope_request(app, &envelope, retry);
             let http_client = self.http_client.clone();
-            let feed = feed.clone();
+            let dispatcher = dispatcher.clone();
             let lost = lost.clone();
             let host = self.context.host.clone();
             let failure_rate = failure_rate.cloned();
@@ -216,7 +219,7 @@ impl HttpDelivery {
                             rate.lock()
                                 .count(host.monotonic(), matches!(outcome, ToAppDispatcher::Acked(..)));
                         }
-                        let _ = feed.send(outcome).await; // redelivered if it has stopped
+                        let _ = dispatcher.send(outcome).await; // redelivered if it has stopped
                     }
                     None => _ = lost.try_send(()), // one signal is enough
                 }
@@ -225,7 +228,7 @@ impl HttpDelivery {
         }
 
         wait_for_in_flight(&permits).await;
-        let _ = feed.send(ToAppDispatcher::Unreachable(number)).await; // harmless if it has stopped
+        let _ = dispatcher.send(ToAppDispatcher::Unreachable(number)).await; // harmless if it has stopped
     }
 
     fn envelope_request(&self, app: &App, envelope: &Envelope, retry: RetryInfo) -> WebhookRequest {

@@ -123,8 +123,8 @@ impl AppDispatchers {
                 Ok((DispatcherHandle::Remote(handle), count))
             }
             _ => {
-                let (feed, count) = self.join_local(gateway, login, number, line).await?;
-                Ok((DispatcherHandle::Local(feed), count))
+                let (dispatcher, count) = self.join_local(gateway, login, number, line).await?;
+                Ok((DispatcherHandle::Local(dispatcher), count))
             }
         }
     }
@@ -143,9 +143,9 @@ impl AppDispatchers {
             return Err(RegistrationError::RetryLater);
         }
 
-        let feed = self.get_or_start(gateway, login);
+        let dispatcher = self.get_or_start(gateway, login);
         let (answer, reply) = oneshot::channel();
-        if feed
+        if dispatcher
             .send(ToAppDispatcher::Join(JoinRequest {
                 number,
                 sender: line,
@@ -156,41 +156,41 @@ impl AppDispatchers {
             .is_ok()
             && let Ok(count) = reply.await
         {
-            return count.map(|count| (feed, count)).ok_or(RegistrationError::Full);
+            return count.map(|count| (dispatcher, count)).ok_or(RegistrationError::Full);
         }
         // The dispatcher ended and dropped the message. The caller retries with its successor.
-        self.remove(login, &feed);
+        self.remove(login, &dispatcher);
         Err(RegistrationError::RetryLater)
     }
 
     /// Sends a message to a bot's dispatcher, if it runs on this node.
     async fn send_to(&self, bot: &BotKey, message: ToAppDispatcher) {
-        let feed = self.running.lock().get(bot).cloned();
-        if let Some(feed) = feed {
-            let _ = feed.send(message).await; // a stopped dispatcher does not need it
+        let dispatcher = self.running.lock().get(bot).cloned();
+        if let Some(dispatcher) = dispatcher {
+            let _ = dispatcher.send(message).await; // a stopped dispatcher does not need it
         }
     }
 
     fn get_or_start(&self, gateway: &Gateway, login: &Login) -> mpsc::Sender<ToAppDispatcher> {
-        let mut feeds = self.running.lock();
-        let running = feeds.entry((login.workspace.clone(), login.user.clone()));
+        let mut dispatchers = self.running.lock();
+        let running = dispatchers.entry((login.workspace.clone(), login.user.clone()));
         let start = || {
-            let (feed, mailbox) = mpsc::channel(MAILBOX_MAX);
+            let (sender, mailbox) = mpsc::channel(MAILBOX_MAX);
             let context = gateway.context().clone();
             let dispatcher =
-                AppDispatcher::new(context.clone(), gateway.clone(), login.clone(), feed.downgrade());
-            context.host.spawn("app feed", dispatcher.run(mailbox));
-            feed
+                AppDispatcher::new(context.clone(), gateway.clone(), login.clone(), sender.downgrade());
+            context.host.spawn("app dispatcher", dispatcher.run(mailbox));
+            sender
         };
         running.or_insert_with(start).clone()
     }
 
     /// Makes all dispatchers save their progress, so that acknowledged events are not redelivered after a shutdown.
     pub async fn save(&self, host: &Host) {
-        let feeds: Vec<_> = self.running.lock().values().cloned().collect();
-        let saving = join_all(feeds.into_iter().map(async |feed| {
+        let dispatchers: Vec<_> = self.running.lock().values().cloned().collect();
+        let saving = join_all(dispatchers.into_iter().map(async |dispatcher| {
             let (answer, saved) = oneshot::channel();
-            if feed.send(ToAppDispatcher::Save(answer)).await.is_ok() {
+            if dispatcher.send(ToAppDispatcher::Save(answer)).await.is_ok() {
                 let _ = saved.await; // a dispatcher that stops meanwhile saves on exit
             }
         }));
@@ -201,10 +201,10 @@ impl AppDispatchers {
 
     /// Removes a stopped dispatcher, unless another has already replaced it.
     fn remove(&self, login: &Login, ended: &mpsc::Sender<ToAppDispatcher>) {
-        let mut feeds = self.running.lock();
+        let mut dispatchers = self.running.lock();
         let bot = (login.workspace.clone(), login.user.clone());
-        if feeds.get(&bot).is_some_and(|feed| feed.same_channel(ended)) {
-            feeds.remove(&bot);
+        if dispatchers.get(&bot).is_some_and(|dispatcher| dispatcher.same_channel(ended)) {
+            dispatchers.remove(&bot);
         }
     }
 
@@ -234,11 +234,11 @@ impl AppDispatchers {
             login: login.clone(),
             http_client: http_client.clone(),
         };
-        let feeds = self.clone();
+        let dispatchers = self.clone();
         let gateway = gateway.clone();
         context.host.spawn("app address", async move {
-            post.run(|| feeds.get_or_start(&gateway, &login)).await;
-            feeds.http_apps.lock().remove(&bot);
+            post.run(|| dispatchers.get_or_start(&gateway, &login)).await;
+            dispatchers.http_apps.lock().remove(&bot);
         });
         true
     }

@@ -131,16 +131,16 @@ impl DispatcherHandle {
     async fn acked(&self, (id, response): EnvelopeAck) {
         match self {
             // or the next one redelivers
-            Self::Local(feed) => _ = feed.send(ToAppDispatcher::Acked(id, response)).await,
-            Self::Remote(feed) => feed.acked(id, response),
+            Self::Local(dispatcher) => _ = dispatcher.send(ToAppDispatcher::Acked(id, response)).await,
+            Self::Remote(dispatcher) => dispatcher.acked(id, response),
         }
     }
 
     async fn leave(&self, number: u64) {
         match self {
             // A stopped dispatcher has already forgotten all its connections.
-            Self::Local(feed) => _ = feed.send(ToAppDispatcher::Leave(number)).await,
-            Self::Remote(feed) => feed.leave(),
+            Self::Local(dispatcher) => _ = dispatcher.send(ToAppDispatcher::Leave(number)).await,
+            Self::Remote(dispatcher) => dispatcher.leave(),
         }
     }
 }

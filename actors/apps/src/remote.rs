@@ -90,7 +90,7 @@ impl RemoteConnections {
         self,
         host: Host,
         (to, key): (NodeId, ConnectionKey),
-        feed: mpsc::Sender<ToAppDispatcher>,
+        dispatcher: mpsc::Sender<ToAppDispatcher>,
         mut receiver: mpsc::Receiver<ToAppConnection>,
     ) {
         let (cancel, mut cancelled) = oneshot::channel();
@@ -126,7 +126,7 @@ impl RemoteConnections {
         }
 
         self.0.served.lock().remove(&(to, key));
-        let _ = feed.send(ToAppDispatcher::Leave(number)).await; // harmless if the dispatcher has stopped
+        let _ = dispatcher.send(ToAppDispatcher::Leave(number)).await; // harmless if the dispatcher has stopped
     }
 
     fn notify(
@@ -202,22 +202,22 @@ fn key(workspace: &str, user: &str, line: u64) -> Option<ConnectionKey> {
 /// The RPC service that handles calls from remote connections and notices from remote dispatchers.
 pub struct AppConnectionService {
     gateway: Gateway,
-    feeds: AppDispatchers,
+    dispatchers: AppDispatchers,
     remotes: RemoteConnections,
 }
 
 impl AppConnectionService {
     /// Creates the service. Returns `None` on a standalone node.
     pub fn of(gateway: &Gateway) -> Option<Self> {
-        let feeds = AppDispatchers::of(gateway.context()).clone();
-        let remotes = feeds.remotes.clone()?;
-        Some(Self { gateway: gateway.clone(), feeds, remotes })
+        let dispatchers = AppDispatchers::of(gateway.context()).clone();
+        let remotes = dispatchers.remotes.clone()?;
+        Some(Self { gateway: gateway.clone(), dispatchers, remotes })
     }
 }
 
 /// Handles a call from a connection's node.
 async fn handle_call(
-    (gateway, feeds, remotes): (Gateway, AppDispatchers, RemoteConnections),
+    (gateway, dispatchers, remotes): (Gateway, AppDispatchers, RemoteConnections),
     from: NodeId,
     call: LineCall,
 ) -> Option<LineAnswer> {
@@ -226,17 +226,17 @@ async fn handle_call(
         line_call::What::Joins(login) => {
             let (line, receiver) = mpsc::channel(FRAMES_MAX);
             let login = remote::login_from_proto(login)?;
-            match feeds.join_local(&gateway, &login, call.line, line).await {
-                Ok((feed, count)) => {
+            match dispatchers.join_local(&gateway, &login, call.line, line).await {
+                Ok((dispatcher, count)) => {
                     let host = &gateway.context().host;
-                    host.spawn("app line", remotes.forward(host.clone(), (from, key), feed, receiver));
+                    host.spawn("app line", remotes.forward(host.clone(), (from, key), dispatcher, receiver));
                     Some(LineAnswer { count: u32::try_from(count).ok()?, full: false })
                 }
                 Err(why) => Some(LineAnswer { count: 0, full: why == RegistrationError::Full }),
             }
         }
         line_call::What::Acked(LineAcked { envelope, said: response }) => {
-            feeds
+            dispatchers
                 .send_to(&key.0, ToAppDispatcher::Acked(envelope, serde_json::from_str(&response).ok()))
                 .await;
             None
@@ -250,7 +250,7 @@ async fn handle_call(
 
 impl Service for AppConnectionService {
     fn call(&self, from: &NodeId, body: Bytes) -> BoxFuture<'static, Bytes> {
-        let us = (self.gateway.clone(), self.feeds.clone(), self.remotes.clone());
+        let us = (self.gateway.clone(), self.dispatchers.clone(), self.remotes.clone());
         let from = from.clone();
         async move {
             let answer = match LineCall::decode(body) {
