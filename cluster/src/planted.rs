@@ -9,28 +9,15 @@ use std::sync::atomic::{AtomicU8, Ordering};
 static CHOSEN: AtomicU8 = AtomicU8::new(0);
 
 macro_rules! bugs {
-    ({ $($first:tt)+ } { $($further:tt)+ }) => {
-        bugs! {
-            /// The first bugs of [`InjectedBug`]. This enum is exhaustive, so it does not grow.
-            enum Bug; $($first)+
-        }
-        bugs! {
-            /// An injected bug.
-            enum InjectedBug; $($first)+ $($further)+
-        }
-    };
-    (
-        $(#[$meta:meta])+ enum $type:ident;
-        $($(#[doc = $about:literal])+ $bug:ident: $name:literal breaks $breaks:literal,)+
-    ) => {
-        $(#[$meta])+
+    ($($(#[doc = $about:literal])+ $bug:ident: $name:literal breaks $breaks:literal,)+) => {
+        /// An injected bug.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         #[repr(u8)]
-        pub enum $type {
+        pub enum InjectedBug {
             $($(#[doc = $about])+ $bug,)+
         }
 
-        impl $type {
+        impl InjectedBug {
             /// All bugs.
             pub const ALL: &[Self] = &[$(Self::$bug),+];
 
@@ -57,7 +44,7 @@ macro_rules! bugs {
     };
 }
 
-bugs! {{
+bugs! {
     /// The store applies every claim, regardless of the slot's row.
     ClaimUnconditional: "claim-unconditional" breaks "F1",
     /// A restarted node does not reclaim the slots of its previous incarnation.
@@ -309,8 +296,6 @@ bugs! {{
     ErasureSkipsSharedLogs: "erasure-skips-shared-logs" breaks "erasure",
     /// A deletion leaves its subject's files.
     ErasureSkipsFiles: "erasure-skips-files" breaks "erasure",
-} {
-    // New bugs go here.
     /// A `/me` message is acknowledged without being logged.
     PostLost: "acknowledged-post-lost" breaks "responses",
     /// `token revoke` reports success without revoking the token.
@@ -319,7 +304,7 @@ bugs! {{
     ImportForgetsDestination: "import-forgets-destination" breaks "access",
     /// A log's follow-ups are recorded as complete although it has had further events since they were.
     LaterFollowUpsRecorded: "later-follow-ups-recorded" breaks "follow-ups",
-}}
+}
 
 impl InjectedBug {
     /// Enables this bug for the process, in place of any other.
@@ -331,57 +316,6 @@ impl InjectedBug {
     pub fn is_enabled(self) -> bool {
         CHOSEN.load(Ordering::Relaxed) == self as u8 + 1
     }
-}
-
-impl Bug {
-    /// Returns whether the bug shows only if links between nodes are cut for a while and the slot rows are checked
-    /// meanwhile.
-    pub fn is_of_cut_links(self) -> bool {
-        matches!(self, Bug::OneObserver | Bug::MinorityTakes)
-    }
-
-    /// Returns whether the bug is in the Cassandra engine.
-    pub fn needs_cassandra(self) -> bool {
-        self.breaks() == "cassandra"
-    }
-
-    /// Returns whether the bug shows only in a cluster of several cells.
-    pub fn needs_several_cells(self) -> bool {
-        self.breaks().split(", ").any(|rule| matches!(rule, "cells" | "drain"))
-    }
-
-    /// Returns whether the bug shows only if several nodes share the slots.
-    pub fn is_of_cells(self) -> bool {
-        const OF_CELLS: [Bug; 16] = [
-            Bug::ActiveNotLookedAt,
-            Bug::BeaconBeforeAppend,
-            Bug::ForwardLoop,
-            Bug::RelayTrustsAnyOwner,
-            Bug::ClaimUnconditional,
-            Bug::ForwardedAnew,
-            Bug::LostIsRefused,
-            Bug::LostWriteIsRefused,
-            Bug::NewsOfSlotsKept,
-            Bug::NotRenewedOnLink,
-            Bug::NotRenewedOnMove,
-            Bug::OlderNewsWins,
-            Bug::PeerReplaySkipsFirst,
-            Bug::SlotsNeverRest,
-            Bug::TurnNotKept,
-            Bug::UnsentIsApplied,
-        ];
-        OF_CELLS.contains(&self)
-    }
-}
-
-/// Enables one bug for this process, or none.
-pub fn choose(bug: Option<Bug>) {
-    CHOSEN.store(bug.map_or(0, |bug| bug as u8 + 1), Ordering::Relaxed);
-}
-
-/// Returns whether `bug` is enabled.
-pub fn is(bug: Bug) -> bool {
-    CHOSEN.load(Ordering::Relaxed) == bug as u8 + 1
 }
 
 /// Returns whether any bug is enabled.

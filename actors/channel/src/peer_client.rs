@@ -130,7 +130,7 @@ struct Shared {
     /// This node's incarnation.
     boot: BootId,
     /// The remote gateways that subscribe here.
-    gateways: std::sync::Mutex<BTreeMap<NodeId, SubscribedGateway>>,
+    gateways: Mutex<BTreeMap<NodeId, SubscribedGateway>>,
     /// The circuit breakers of the cells in other regions.
     breakers: Mutex<BTreeMap<CellId, Arc<BridgeBreaker>>>,
     /// Present if this node is outside the home region.
@@ -244,9 +244,8 @@ impl Peers {
     }
 
     /// Locks the table of gateways that subscribe to channels on this node.
-    pub fn gateways(&self) -> std::sync::MutexGuard<'_, BTreeMap<NodeId, SubscribedGateway>> {
-        // The guard's type is released, so this lock is the standard library's.
-        self.0.gateways.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    pub fn gateways(&self) -> MutexGuard<'_, BTreeMap<NodeId, SubscribedGateway>> {
+        self.0.gateways.lock()
     }
     /// Returns the sink for this incarnation of a gateway, creating it if necessary.
     pub fn gateway(&self, node: &NodeId, boot: BootId) -> GatewaySink {

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a starting node waits for the stored drains. A store of the first release has none to report.
+/// How long a starting node waits for the stored drains. A new cluster has none to report.
 const LAYOUT_TIMEOUT: Duration = Duration::from_secs(2);
 const LAYOUT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 

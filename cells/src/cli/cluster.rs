@@ -217,7 +217,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    /// Returns a node as the first release reports it, with these fields changed or added.
+    /// Returns the status of a node, with these fields changed or added.
     pub(super) fn node(changes: Value) -> NodeStatus {
         let mut row = json!({
             "node": "a", "state": "up", "is_member": true, "address": null, "slots": 0, "clock_ahead_us": 0,

@@ -56,7 +56,8 @@ impl Leased {
 
     /// Returns whether running work may be the reason that there is no room for this need.
     fn holds_up(&self, budget: &Budget, resident: u64, need: Need) -> bool {
-        let room_afterwards = Self::default().room(budget, resident.saturating_sub(self.of_work()), need.kind);
+        let room_afterwards =
+            Self::default().room(budget, resident.saturating_sub(self.of_work()), need.kind);
         self.bytes[Kind::Lasting as usize] > 0 || (self.of_work() > 0 && need.min <= room_afterwards)
     }
 

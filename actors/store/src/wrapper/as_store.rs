@@ -224,6 +224,4 @@ impl<W: Wrapper> Store for W {
     fn is_disk_full(&self) -> bool {
         Wrapper::is_disk_full(self)
     }
-
-    // The lint also asks for the former names.
 }

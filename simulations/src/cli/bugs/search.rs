@@ -4,7 +4,7 @@ use super::Bugs;
 use crate::cli::run_args::{RunArgs, find_bug};
 use crate::cli::{pool, shrink};
 use anyhow::Context;
-use cluster::planted::{Bug, InjectedBug};
+use cluster::planted::InjectedBug;
 use simulations::reachability::ReachabilityTracker;
 use std::{collections::BTreeMap, ops::ControlFlow, process::ExitCode};
 
@@ -28,6 +28,26 @@ const ASSERTED: [InjectedBug; 7] = [
     InjectedBug::EpochFalls,
     InjectedBug::TimeGoesBack,
     InjectedBug::LiveOvertakesReplay,
+];
+
+/// The bugs that show only if several nodes share the slots.
+const OF_SEVERAL_NODES: [InjectedBug; 16] = [
+    InjectedBug::ActiveNotLookedAt,
+    InjectedBug::BeaconBeforeAppend,
+    InjectedBug::ForwardLoop,
+    InjectedBug::RelayTrustsAnyOwner,
+    InjectedBug::ClaimUnconditional,
+    InjectedBug::ForwardedAnew,
+    InjectedBug::LostIsRefused,
+    InjectedBug::LostWriteIsRefused,
+    InjectedBug::NewsOfSlotsKept,
+    InjectedBug::NotRenewedOnLink,
+    InjectedBug::NotRenewedOnMove,
+    InjectedBug::OlderNewsWins,
+    InjectedBug::PeerReplaySkipsFirst,
+    InjectedBug::SlotsNeverRest,
+    InjectedBug::TurnNotKept,
+    InjectedBug::UnsentIsApplied,
 ];
 
 /// A seed that exposed a bug, and the check that caught it.
@@ -161,7 +181,6 @@ fn kept_seeds() -> anyhow::Result<BTreeMap<InjectedBug, u64>> {
 
 /// Enables the bug in the scenario that can expose it.
 fn arguments(bug: InjectedBug) -> RunArgs {
-    let is = |test: fn(Bug) -> bool| Bug::find(bug.name()).is_some_and(test);
     let scenario = match bug {
         InjectedBug::BeaconBeforeAppend | InjectedBug::RefusalHidesFirstTry | InjectedBug::NoEagerRestart => {
             "in-flight"
@@ -170,12 +189,13 @@ fn arguments(bug: InjectedBug) -> RunArgs {
         _ if bug.breaks() == "rows" => "rows",
         _ if bug.breaks() == "homes" => "storing-regions",
         _ if matches!(bug.breaks(), "access" | "erasure" | "responses") => "surfaces",
-        _ if is(Bug::needs_cassandra) => "cassandra",
-        _ if is(Bug::needs_several_cells) => "cells",
-        _ if is(Bug::is_of_cut_links) => "failover",
+        _ if bug.breaks() == "cassandra" => "cassandra",
+        _ if bug.breaks().split(", ").any(|rule| matches!(rule, "cells" | "drain")) => "cells",
+        // These show only if links are cut for a while, and the slot rows are checked meanwhile.
+        InjectedBug::OneObserver | InjectedBug::MinorityTakes => "failover",
         _ => "chaos",
     };
-    let nodes = is(Bug::is_of_cells).then_some(NODES);
+    let nodes = OF_SEVERAL_NODES.contains(&bug).then_some(NODES);
     RunArgs { scenario: scenario.into(), bug: Some(bug.name().into()), nodes, ..RunArgs::default() }
 }
 
