@@ -20,7 +20,6 @@ const TEXT: u8 = 1;
 const BINARY: u8 = 2;
 const CLOSE: u8 = 8;
 const PING: u8 = 9;
-const PONG: u8 = 10;
 const FIN: u8 = 0x80;
 /// Maximum header length of an unmasked frame: two bytes and a 64-bit length.
 const HEADER_BYTES_MAX: usize = 10;
@@ -91,11 +90,6 @@ pub fn binary(payload: &[u8]) -> Bytes {
 /// Frames a ping. The payload is truncated to [`CONTROL_BYTES_MAX`].
 pub fn ping(payload: &[u8]) -> Bytes {
     framed(PING, &payload[..payload.len().min(CONTROL_BYTES_MAX)])
-}
-
-/// Frames a pong. The payload is truncated to [`CONTROL_BYTES_MAX`].
-pub fn pong(payload: &[u8]) -> Bytes {
-    framed(PONG, &payload[..payload.len().min(CONTROL_BYTES_MAX)])
 }
 
 /// Frames a close with its number and its reason (`name delay_ms [address]`).

@@ -124,10 +124,6 @@ impl SimClient {
         let at = Duration::from_millis(ops.front()?.at_ms);
         Some(at.saturating_sub(self.world.now()))
     }
-    /// Returns whether no operations are left.
-    pub fn is_done(&self) -> bool {
-        self.ops.lock().expect("no task panics while it holds this lock").is_empty()
-    }
     /// Returns the current token.
     pub fn token(&self) -> String {
         self.token.lock().expect("no task panics while it holds this lock").clone()

@@ -6,6 +6,7 @@ use crate::fixtures::mock_server::Received;
 use crate::prelude::*;
 use actors_context::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest};
 use cells_machine::{Machine, Threads};
+use cells_network::Network;
 use cells_outbound::http_client::{Config, HyperHttpClient};
 use tests::harness::STEP_MAX;
 
@@ -22,7 +23,7 @@ fn redirect(request: &Received) -> Option<hyper::Response<String>> {
 fn with_app(test: impl AsyncFnOnce(&HyperHttpClient, &MockServer)) {
     let machine = Machine::start(Threads::default()).unwrap();
     let config = Config { private: true, timeout_ms: STEP_MAX.as_millis() as u64, ..Config::default() };
-    let client = HyperHttpClient::new(machine.host(), config);
+    let client = HyperHttpClient::new(machine.host(), config, Network::default());
     machine.block_on(async { test(&client, &MockServer::start(redirect).await.unwrap()).await });
 }
 

@@ -22,7 +22,6 @@ use proto::ts::{self, Micros};
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
-use std::str::FromStr;
 
 const NOT_A_FLAG: &str = "must be a boolean";
 const FORM: &str = "application/x-www-form-urlencoded";
@@ -158,11 +157,6 @@ pub(crate) fn text_or(args: &Args, name: &str, default: &str) -> String {
     text(args, name).unwrap_or_else(|| default.to_owned())
 }
 
-/// Parses a number. `why` explains an invalid one.
-pub fn number<T: FromStr>(args: &Args, name: &str, why: &str) -> Result<Option<T>, Failure> {
-    text(args, name).map(|text| text.parse().map_err(|_| Failure::argument(name, why))).transpose()
-}
-
 /// Returns a required argument as text.
 pub fn required(args: &Args, name: &str) -> Result<String, Failure> {
     text(args, name).ok_or_else(|| Failure::missing(name))
@@ -176,11 +170,6 @@ fn boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// Parses a list: comma-separated text, a JSON array, or a JSON array in a string.
-pub fn list(args: &Args, name: &str) -> Result<Vec<String>, Failure> {
-    TextList(args.get(name)).read()
-}
-
 /// Parses a timestamp as leniently as [`ts::parse`]; `now` gives the maximum timestamp. Fails with `error` if
 /// the value is invalid.
 pub(crate) fn time(args: &Args, name: &str, error: &'static str) -> Result<Option<Micros>, Failure> {
@@ -189,11 +178,6 @@ pub(crate) fn time(args: &Args, name: &str, error: &'static str) -> Result<Optio
         Some("now") => Ok(Some(Micros::MAX)),
         Some(text) => ts::parse(text).map(Some).ok_or_else(|| Failure::named(error)),
     }
-}
-
-/// Parses a JSON argument, sent either as a value or as a string. Fails if the string is not valid JSON.
-pub fn json(args: &Args, name: &str) -> Result<Option<Value>, serde_json::Error> {
-    Json(args.get(name)).read()
 }
 
 /// Fails with `code` if the JSON text of the named argument is nested too deeply to be stored or passed on.

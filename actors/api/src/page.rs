@@ -6,7 +6,6 @@ use crate::args::{Limit, Number};
 use actors_slack::failure::Failure;
 use actors_slack::json::stored::JsonList;
 use actors_slack::json::{Object, object};
-use actors_store::{ListPage, StoreError, StoreFuture};
 use base64::Engine;
 use base64::prelude::{BASE64_STANDARD, BASE64_STANDARD_NO_PAD};
 use proto::code;
@@ -81,28 +80,6 @@ pub fn after<T: FromStr>(kind: &str, token: Option<&str>) -> Result<Option<T>, F
 /// Builds `response_metadata` with the next page's token, which is empty on the last page.
 pub fn next(token: Option<String>) -> Value {
     json!({ "next_cursor": token.unwrap_or_default() })
-}
-
-/// Maximum number of pages read when searching a listing by content.
-const FIND_PAGES_MAX: usize = 50;
-
-/// Returns the first row of a listing that satisfies the predicate.
-pub async fn first<K: Clone, V>(
-    read: impl Fn(Option<K>) -> StoreFuture<ListPage<K, V>>,
-    is: impl Fn(&V) -> bool,
-) -> Result<Option<(K, V)>, StoreError> {
-    let mut after = None;
-    for _ in 0..FIND_PAGES_MAX {
-        let page = read(after).await?;
-        after = page.rows.last().map(|(key, _)| key.clone());
-        if let Some(found) = page.rows.into_iter().find(|(_, row)| is(row)) {
-            return Ok(Some(found));
-        }
-        if !page.more {
-            break;
-        }
-    }
-    Ok(None)
 }
 
 /// The position and direction in which a page of messages continues. As in Slack, a token holds a time but no channel.

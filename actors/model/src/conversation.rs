@@ -338,10 +338,5 @@ pub fn check_content(content: &Content, limits: &ConversationLimits) -> Result<(
     Ok(())
 }
 
-/// Returns whether a text mentions everyone: `<!channel>`, `<!here>` or `<!everyone>`.
-pub fn mentions_everyone(text: &str) -> bool {
-    crate::message_text::Mentions::in_markup([text]).is_broadcast()
-}
-
 #[cfg(test)]
 mod tests;

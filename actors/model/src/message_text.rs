@@ -49,7 +49,8 @@ impl Mentions {
         }
     }
 
-    pub(crate) fn in_markup<'a>(parts: impl IntoIterator<Item = &'a str>) -> Self {
+    /// Finds the mentions in texts of markup.
+    pub fn in_markup<'a>(parts: impl IntoIterator<Item = &'a str>) -> Self {
         let mut found = Self::default();
         for target in parts.into_iter().flat_map(targets) {
             match target.split_once('^').unwrap_or((target, "")) {

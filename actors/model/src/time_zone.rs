@@ -62,13 +62,8 @@ impl Zone {
         }
     }
 
-    /// Formats a time for a reader in this zone: `Fri 18 Dec, 09:30 EST`.
-    pub fn format(&self, us: Micros) -> String {
-        self.format_in(Language::English, us)
-    }
-
-    /// Like [`Self::format`], for a reader of this language.
-    pub fn format_in(&self, language: Language, us: Micros) -> String {
+    /// Formats a time for a reader of this language in this zone: `Fri 18 Dec, 09:30 EST`.
+    pub fn format(&self, language: Language, us: Micros) -> String {
         let info = self.0.to_offset_info(timestamp(us));
         format!("{} {}", self.local(us).strftime(language.time_format()), info.abbreviation())
     }

@@ -200,7 +200,7 @@ pub(super) async fn mail(
         let shown = show(context, workspace, recipient, message, MAIL_CHARS_MAX, &mut names).await?;
         parts.push(format!(
             "{}\n{}:\n> {}\n{base}/{}",
-            Zone::of(row).format_in(language, message.row.us),
+            Zone::of(row).format(language, message.row.us),
             shown.heading,
             shown.text.replace('\n', "\n> "),
             shown.path

@@ -34,6 +34,7 @@ impl QuietHours {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use actors_model::language::Language;
 
     #[test]
     fn the_period_keeps_its_local_times_when_the_clocks_change() {
@@ -49,7 +50,10 @@ mod tests {
             let end = end.parse().unwrap();
             let hours = QuietHours { start, end, zone: Some(zone.clone()), ended_us: 0 };
             let (from, to) = hours.period(zone.instant(now.parse().unwrap())).unwrap();
-            assert_eq!((zone.format(from).as_str(), (to - from) / 60_000_000), (begins, minutes));
+            assert_eq!(
+                (zone.format(Language::English, from).as_str(), (to - from) / 60_000_000),
+                (begins, minutes)
+            );
         }
     }
 }

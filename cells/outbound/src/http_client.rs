@@ -52,18 +52,13 @@ pub struct HyperHttpClient {
 }
 
 impl HyperHttpClient {
-    /// Creates a client that uses no proxy, and trusts the system's root certificates.
-    pub fn new(host: Host, config: Config) -> Self {
-        Self::with_network(host, config, Network::default())
-    }
-
     /// Creates a client with a node's `[network]` settings.
     pub fn for_node(context: &Context, config: Config) -> Self {
-        Self::with_network(context.host.clone(), config, network_of(context))
+        Self::new(context.host.clone(), config, network_of(context))
     }
 
-    /// Creates a client with a proxy or private certificate authorities.
-    pub fn with_network(host: Host, config: Config, network: Network) -> Self {
+    /// Creates a client. The network names any proxy and private certificate authorities.
+    pub fn new(host: Host, config: Config, network: Network) -> Self {
         let pool = Client::builder(HostExecutor(host.clone()))
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE_TIMEOUT)

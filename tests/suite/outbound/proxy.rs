@@ -192,8 +192,7 @@ fn post(url: &str, private: bool, change: Change) -> Result<String> {
         let mut settings = server.settings();
         change(&mut settings);
         let config = Config { private, timeout_ms: STEP_MAX.as_millis() as u64, ..Config::default() };
-        let client =
-            HyperHttpClient::with_network(host, config, settings.load().map_err(anyhow::Error::msg)?);
+        let client = HyperHttpClient::new(host, config, settings.load().map_err(anyhow::Error::msg)?);
         let url = url.replace('$', &server.address);
         let sent = client.post(WebhookRequest { url, headers: Vec::new(), body: b"event".to_vec() }).await;
         let outcome = sent.map_or_else(|error| error.to_string(), |_| server.log.lock().concat());

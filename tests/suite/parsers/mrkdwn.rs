@@ -1,7 +1,7 @@
 //! Message text: Slack's mrkdwn with its references and entities, bare URLs, and Markdown.
 
-use actors_model::conversation::mentions_everyone;
 use actors_model::markup::{escaped, from_markdown, linked, literal, unescaped};
+use actors_model::message_text::Mentions;
 use std::path::Path;
 
 /// Returns valid inputs.
@@ -24,7 +24,7 @@ pub(super) fn check(input: &[u8]) -> bool {
     let text = String::from_utf8_lossy(input);
     let plain = literal(&text);
     assert_eq!((unescaped(&plain), escaped(&plain)), (text.to_string(), plain.clone()));
-    assert!(!mentions_everyone(&plain));
+    assert!(!Mentions::in_markup([plain.as_str()]).is_broadcast());
 
     let with_links = linked(&text, usize::MAX);
     assert_eq!(with_links.replace(['<', '>'], ""), text.replace(['<', '>'], ""));

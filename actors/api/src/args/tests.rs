@@ -47,7 +47,7 @@ fn large_structures_of_a_json_body_stay_text_until_they_are_used() {
     let body = json!({ "a": large, "b": large, "c": { "small": 1 } });
     let parsed = parse(JSON, None, body.to_string().as_bytes(), &[]).unwrap();
     assert!(parsed["a"].is_array() && parsed["b"].is_string() && parsed["c"].is_object());
-    assert_eq!(super::json(&parsed, "b").unwrap(), Some(large));
+    assert_eq!(Json(parsed.get("b")).read().unwrap(), Some(large));
 }
 
 #[test]
@@ -108,11 +108,15 @@ fn accepts_every_boolean_spelling() {
 #[test]
 fn lists_are_comma_joined_or_arrays_or_arrays_in_strings() {
     for same in [json!("U1,U2"), json!("U1, U2,"), json!(["U1", "U2"]), json!(r#"["U1","U2"]"#)] {
-        assert_eq!(list(&args(json!({ "users": same })), "users").unwrap(), ["U1", "U2"], "{same}");
+        assert_eq!(
+            TextList(args(json!({ "users": same })).get("users")).read().unwrap(),
+            ["U1", "U2"],
+            "{same}"
+        );
     }
-    assert!(list(&args(json!({ "users": "" })), "users").unwrap().is_empty());
+    assert!(TextList(args(json!({ "users": "" })).get("users")).read().unwrap().is_empty());
     for wrong in [json!([1]), json!("[1"), json!([["U1"]])] {
-        let refused = list(&args(json!({ "users": wrong })), "users").unwrap_err();
+        let refused = TextList(args(json!({ "users": wrong })).get("users")).read().unwrap_err();
         assert_eq!(refused.code, "invalid_array_arg", "{wrong}");
     }
 }
@@ -151,11 +155,11 @@ fn limits_are_clamped_and_must_be_numbers() {
 #[test]
 fn json_arguments_may_be_values_or_strings() {
     for same in [json!([{ "type": "divider" }]), json!(r#"[{"type":"divider"}]"#)] {
-        let found = super::json(&args(json!({ "blocks": same })), "blocks").unwrap();
+        let found = Json(args(json!({ "blocks": same })).get("blocks")).read().unwrap();
         assert_eq!(found, Some(json!([{ "type": "divider" }])));
     }
-    assert_eq!(super::json(&args(json!({ "blocks": " " })), "blocks").unwrap(), None);
-    assert!(super::json(&args(json!({ "blocks": "[" })), "blocks").is_err());
+    assert_eq!(Json(args(json!({ "blocks": " " })).get("blocks")).read().unwrap(), None);
+    assert!(Json(args(json!({ "blocks": "[" })).get("blocks")).read().is_err());
 }
 
 proptest! {
@@ -174,8 +178,8 @@ proptest! {
         let _ = parse_payload(kind, query.as_deref(), &body, &[]);
         if let Ok(args) = parse(kind, query.as_deref(), &body, &[]) {
             for name in args.keys() {
-                let _ = (text(&args, name), flag::<true>(&args, "f"), list(&args, name));
-                let _ = (limit(&args, 1, 2), time(&args, name, "bad"), super::json(&args, name).is_ok());
+                let _ = (text(&args, name), flag::<true>(&args, "f"), TextList(args.get(name)).read());
+                let _ = (limit(&args, 1, 2), time(&args, name, "bad"), Json(args.get(name)).read().is_ok());
             }
         }
     }

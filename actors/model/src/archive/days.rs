@@ -8,20 +8,8 @@ pub const ZONE_OFFSET_MAX_US: Micros = 14 * 3_600_000_000;
 /// Length of `YYYY-MM-DD`.
 const DATE_CHARS: usize = 10;
 
-/// Returns the folder and the start of the day for a path such as `general/2026-12-18.json`. Further files of the same
-/// day may have a suffix, as in `2026-12-18-2.json`. Returns `None` for any other path, including one with `..`. These
-/// names are never used to write files.
-pub fn file(name: &str) -> Option<(&str, Micros)> {
-    let (folder, file) = name.split_once('/')?;
-    let date = file.strip_suffix(".json").filter(|stem| !stem.contains('/'))?;
-    let is_plain = !folder.is_empty() && folder != "." && folder != ".." && !folder.contains('\\');
-    if !is_plain {
-        return None;
-    }
-    Some((folder, parse(date.get(..DATE_CHARS)?)?))
-}
-
 /// Returns the start of the day for a file name without a folder, such as `2026-12-18.json`, in any letter case.
+/// Further files of the same day may have a suffix, as in `2026-12-18-2.json`.
 pub fn start(file: &str) -> Option<Micros> {
     parse(file.to_ascii_lowercase().strip_suffix(".json")?.get(..DATE_CHARS)?)
 }
@@ -62,25 +50,13 @@ mod tests {
     }
 
     #[test]
-    fn accepts_only_day_files_directly_in_a_folder() {
-        let day = |name| file(name).map(|(folder, us)| (folder, date(us)));
-        let first = || "2026-12-18".to_owned();
-        assert_eq!(day("general/2026-12-18.json"), Some(("general", first())));
-        assert_eq!(day("büro/2026-12-18-2.json"), Some(("büro", first())));
-        for other in [
-            "users.json",
-            "../2026-12-18.json",
-            "../../etc/2026-12-18.json",
-            "/2026-12-18.json",
-            "a\\b/2026-12-18.json",
-            "general/canvas.json",
-            "general/2026-13-18.json",
-            "general/2026-02-31.json",
-            "general/2026-02-29.json",
-            "general/2026-12-18.txt",
-            "general/é026-12-18.json",
-        ] {
-            assert_eq!(file(other), None, "{other}");
+    fn accepts_only_the_names_of_days() {
+        for name in ["2026-12-18.json", "2026-12-18-2.JSON"] {
+            assert_eq!(start(name).map(date).as_deref(), Some("2026-12-18"), "{name}");
+        }
+        for other in ["users.json", "2026-13-18.json", "2026-02-29.json", "2026-12-18.txt", "é026-12-18.json"]
+        {
+            assert_eq!(start(other), None, "{other}");
         }
     }
 }

@@ -167,6 +167,6 @@ fn the_best_accepted_language_is_chosen() {
 #[test]
 fn a_time_has_the_order_of_its_language() {
     let times =
-        [English, German, French, Japanese].map(|language| Zone::UTC.format_in(language, 86_400_000_000));
+        [English, German, French, Japanese].map(|language| Zone::UTC.format(language, 86_400_000_000));
     assert_eq!(times, ["Fri 2 Jan, 00:00 UTC", "02.01., 00:00 UTC", "02/01, 00:00 UTC", "1月2日 00:00 UTC"]);
 }

@@ -53,7 +53,7 @@ fn times_out_on_a_missing_or_endless_response() {
     let machine = cells_machine::Machine::start(cells_machine::Threads::default()).unwrap();
     let config = Config { private: true, timeout_ms: 200, ..Config::default() };
     let host = machine.host();
-    let http_client = HyperHttpClient::new(machine.host(), config);
+    let http_client = HyperHttpClient::new(machine.host(), config, Network::default());
     machine.block_on(async {
         for begins in [&b""[..], b"HTTP/1.1 200 OK\r\ncontent-length: 1000000\r\n\r\n"] {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -148,7 +148,7 @@ fn the_guard_refuses_loopback_in_every_notation() {
 #[test]
 fn a_post_passes_through_the_guard() {
     let machine = cells_machine::Machine::start(cells_machine::Threads::default()).unwrap();
-    let client = HyperHttpClient::new(machine.host(), Config::default());
+    let client = HyperHttpClient::new(machine.host(), Config::default(), Network::default());
     machine.block_on(async {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/", listener.local_addr().unwrap());

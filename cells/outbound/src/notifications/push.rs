@@ -115,7 +115,7 @@ impl Pusher for WebPusher {
                 request.ok_or_else(|| SendError::Gone("the subscription is not usable".to_owned()))?;
 
             let client = self.client.get_or_init(|| {
-                HyperHttpClient::with_network(self.host.clone(), self.outbound.clone(), self.network.clone())
+                HyperHttpClient::new(self.host.clone(), self.outbound.clone(), self.network.clone())
             });
             let unreachable =
                 |error| SendError::Unreachable(format!("cannot reach the push service: {error}"));
