@@ -1,5 +1,4 @@
-//! The results of the commands on a node or its cluster, which the command line reads. The `Output` of the public
-//! commands is JSON, as in the releases.
+//! The results of the commands on a node or its cluster, which the command line reads.
 #![allow(missing_docs, reason = "the fields are the names in the JSON output")]
 
 use super::trace::spans::Span;

@@ -10,7 +10,7 @@ export const seenUs = ({ readUs, ownUs = 0 }: { readUs: number; ownUs?: number }
 export function isInPerson({ sender, past, posted }: LogEvent): boolean {
   if (!posted || past || sender !== myId()) return false;
   const { deferred, writtenUs, reminder, redacted } = posted.content ?? {};
-  // A node of 0.3.0 marks a deferred post only with this prefix.
+  // A deferred post that 0.3.0 has stored has only this prefix.
   const isDeferred = deferred || posted.clientMsgId?.startsWith("deferred ");
   return !isDeferred && !writtenUs && !reminder && !redacted;
 }
