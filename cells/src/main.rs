@@ -66,15 +66,24 @@ fn parse_arguments() -> Cli {
     Cli::from_arg_matches_mut(&mut matches).unwrap_or_else(|error| error.format(&mut Cli::command()).exit())
 }
 
-/// Hides an unexpected word beside `--set`. It is usually a value that a space has cut off, and may be a secret.
+/// Hides an unexpected word that may hold a secret: a URL, or a value that a space has cut from its `--set`.
 fn without_stray_value(mut error: clap::Error) -> clap::Error {
-    let is_word =
-        error.get(ContextKind::InvalidArg).is_some_and(|argument| !argument.to_string().starts_with('-'));
+    let context = match error.kind() {
+        ErrorKind::UnknownArgument => ContextKind::InvalidArg,
+        ErrorKind::InvalidSubcommand => ContextKind::InvalidSubcommand,
+        _ => return error,
+    };
+    let word = error.get(context).map_or_default(ToString::to_string);
     let has_set = std::env::args_os().any(|argument| argument.as_encoded_bytes().starts_with(b"--set"));
-    if error.kind() == ErrorKind::UnknownArgument && is_word && has_set {
-        let tip = "--set takes SECTION.KEY=VALUE as one argument; quote it if it has a space";
-        error.insert(ContextKind::InvalidArg, ContextValue::String("...".to_owned()));
-        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
-    }
+
+    let tip = if word.contains(":/") {
+        "it is a URL; that of a database follows an option such as --store"
+    } else if has_set && error.kind() == ErrorKind::UnknownArgument && !word.starts_with('-') {
+        "--set takes SECTION.KEY=VALUE as one argument; quote it if it has a space"
+    } else {
+        return error;
+    };
+    error.insert(context, ContextValue::String("...".to_owned()));
+    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     error
 }

@@ -109,11 +109,12 @@ async fn invalid_settings_are_named_and_rejected_before_startup() -> Result<()> 
     let data = &scratch.file("never-made");
     let missing = "/nowhere/waggle.toml";
     type Case<'a> = (&'a [&'a str], &'a [(&'a str, &'a str)], &'a str);
-    let cases: [Case; 6] = [
+    let cases: [Case; 7] = [
         (&["--config", file], &[], "gateway.listn: not a known setting"),
         (&["--config", missing], &[], "cannot read the configuration file /nowhere/waggle.toml"),
         (&[], &[("WAGGLE_GATEWAY__LISTN", "x")], "WAGGLE_GATEWAY__LISTN is not a known setting"),
         (&["--set", "log.filter=a=b=c"], &[], "log.filter: "),
+        (&["--set", "log.filter=inof"], &[], "log.filter: expected a level"),
         (&["--role", "gateway"], &[], "a node without role \"channels\" needs other nodes"),
         (&["--listen", "nowhere"], &[], "cannot listen on nowhere"),
     ];

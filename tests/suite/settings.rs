@@ -195,10 +195,37 @@ fn no_error_repeats_the_text_of_a_setting() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_value_that_a_space_cuts_from_its_setting_is_not_printed() -> Result<()> {
-    for set in ["files.cdn_secret", "files.cdn_secret=", "files.cdn_secret=a"] {
-        let refusal = waggle_ok(&["serve", "--set", set, "hunter2"], &[]).await.unwrap_err().to_string();
-        assert!(refusal.contains("as one argument") && !refusal.contains("hunter2"), "{refusal}");
+async fn a_secret_in_the_wrong_place_is_not_printed() -> Result<()> {
+    const URL: &str = "postgres://a:hunter2@127.0.0.1/b?sslmode";
+    let variable = format!("WAGGLE_POSTGRES__URL:{URL}");
+    let cases: [(&[&str], &str, &str); 8] = [
+        (&["serve", "--set", "files.cdn_secret", "hunter2"], "A", "as one argument"),
+        (&["serve", "--set", "files.cdn_secret=", "hunter2"], "A", "as one argument"),
+        (&["serve", URL], "A", "--store"),
+        (&["admin", "store", URL], "A", "--store"),
+        (&["admin", "store", "migrate", URL], "A", "--store"),
+        (&["serve", "--config", URL], "A", "--store"),
+        (&["serve", "--store", "hunter2"], "A", "postgres://, mysql:// or cassandra://"),
+        (&["serve"], &variable, "WAGGLE_POSTGRES__URL: is not a known setting"),
+    ];
+    for (args, variable, expected) in cases {
+        let refusal = waggle_ok(args, &[(variable, "disable")]).await.unwrap_err().to_string();
+        assert!(refusal.contains(expected) && !refusal.contains("hunter2"), "{args:?}: {refusal}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_value_without_quotes_is_not_repeated_and_the_error_asks_for_them() -> Result<()> {
+    let scratch = ScratchDir::new()?;
+    let file = scratch.root().join("waggle.toml");
+    let numbers = [19, 20, 36, 43].map(|digits| "9".repeat(digits));
+    let others = ["127.0.0.1:80", "yes", "True", "0xffffffffffffffffff", "a b", "é"];
+    for value in numbers.iter().map(String::as_str).chain(others) {
+        fs::write(&file, format!("[files]\ncdn_secret = {value}\n"))?;
+        let error = Config::load(Sources { file: Some(file.clone()), ..Sources::default() }).unwrap_err();
+        let advice = "line 2: put the value in quotes, unless it is true, false or a plain number of at most 18 digits";
+        assert!(error.to_string().ends_with(advice), "{value}: {error}");
     }
     Ok(())
 }
@@ -324,6 +351,15 @@ async fn a_variable_that_is_not_utf_8_matters_only_if_it_is_a_setting() -> Resul
             );
         }
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_client_uses_a_data_directory_whose_name_is_not_utf_8() -> Result<()> {
+    let mut command = tokio::process::Command::new(tests::harness::binary("waggle")?);
+    command.args(["admin", "workspace", "list"]).env("WAGGLE_DATA", OsStr::from_bytes(b"caf\xe9"));
+    let error = command.output().await?.stderr;
+    assert!(utf8(&error).contains("cannot connect to a node at caf"), "{}", utf8(&error));
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! The choice of the store's engine.
 
-use super::Config;
+use super::{Config, ConfigError};
 
 /// The settings of the database in which a node keeps its data, instead of the embedded store.
 #[derive(Debug, Clone)]
@@ -14,16 +14,19 @@ pub enum DatabaseConfig {
 }
 
 /// Returns the sections' URLs for a value of `--store`, which replaces any other configured database.
-pub(super) fn urls(store: &str) -> [(&'static str, &str); 3] {
+pub(super) fn urls(store: &str) -> Result<[(&'static str, &str); 3], ConfigError> {
     let unquoted = store.trim_start_matches(['"', '\'']);
     let named = if cells_store_mysql::is_url(unquoted) {
         "mysql"
     } else if cells_store_postgres::is_url(unquoted) {
         "postgres"
-    } else {
+    } else if unquoted.trim().is_empty() || unquoted.to_lowercase().contains("cassandra://") {
         "cassandra"
+    } else {
+        let expected = "expected a URL that starts with postgres://, mysql:// or cassandra://";
+        return Err(ConfigError::Value("--store".to_owned(), expected.to_owned()));
     };
-    ["cassandra", "postgres", "mysql"].map(|section| (section, if section == named { store } else { "" }))
+    Ok(["cassandra", "postgres", "mysql"].map(|section| (section, if section == named { store } else { "" })))
 }
 
 impl DatabaseConfig {

@@ -38,7 +38,8 @@ pub fn environment() -> Result<Vec<(String, String)>, ConfigError> {
             || misspelt_setting_of(&name).is_some()
         {
             let value = value.into_string();
-            let value = value.map_err(|_| ConfigError::Value(name.clone(), "it is not UTF-8".to_owned()))?;
+            let value = value
+                .map_err(|_| ConfigError::Value(printable(&name).to_owned(), "it is not UTF-8".to_owned()))?;
             variables.push((name, value));
         }
     }
@@ -63,13 +64,13 @@ impl Sources {
         }
         for (name, value) in &self.environment {
             if let Some((section, key)) = setting_of(name) {
-                set_value(&mut table, name, &section, &key, value)?;
+                set_value(&mut table, printable(name), &section, &key, value)?;
             }
         }
 
         for (flag, section, key, value) in self.flags {
             let values =
-                if flag == "--store" { database::urls(&value).into() } else { vec![(section, &*value)] };
+                if flag == "--store" { database::urls(&value)?.into() } else { vec![(section, &*value)] };
             for (section, value) in values {
                 set_value(&mut table, flag, section, key, value)?;
             }
@@ -107,6 +108,12 @@ fn is_word(text: &str) -> bool {
     text.trim().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte))
 }
 
+/// Returns a variable's name for an error. After a mistyped `=`, it includes a part of the value.
+fn printable(name: &str) -> &str {
+    name.find(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
+        .map_or(name, |end| &name[..name.ceil_char_boundary(end + 1)])
+}
+
 /// Returns the settings of a table, as `section.key`.
 fn names_in(table: &Table) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
@@ -141,6 +148,11 @@ fn misspelt_setting_of(variable: &str) -> Option<String> {
 
 /// Reads the file. An error has the number of its line.
 fn read(path: &Path) -> Result<Table, ConfigError> {
+    if path.to_string_lossy().contains(":/") && !path.exists() {
+        return Err(ConfigError::Senseless(
+            "--config takes a file; a database's URL follows --store".to_owned(),
+        ));
+    }
     let text = text_file::read(path).map_err(|e| ConfigError::Unreadable(path.to_owned(), e))?;
     let wrong = |offset: usize, why: String| {
         let line = text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1;
@@ -149,7 +161,10 @@ fn read(path: &Path) -> Result<Table, ConfigError> {
     // The error's own text would quote the line.
     let mut table: Table = toml::from_str(&text).map_err(|error| {
         let offset = error.span().map_or(0, |span| span.start);
-        wrong(offset, format!("{}{}", error.message(), text_file::syntax_hint(&text)))
+        wrong(
+            offset,
+            format!("{}{}", syntax_error(&text, offset, error.message()), text_file::syntax_hint(&text)),
+        )
     })?;
 
     let defaults = defaults();
@@ -167,6 +182,19 @@ fn read(path: &Path) -> Result<Table, ConfigError> {
         }
     }
     Ok(table)
+}
+
+/// Describes a syntax error. For a value without quotes, the parser guesses a type, and may repeat the value.
+fn syntax_error<'a>(text: &str, offset: usize, message: &'a str) -> &'a str {
+    let start = text[..text.floor_char_boundary(offset)].rfind('\n').map_or(0, |end| end + 1);
+    let line = text[start..].lines().next().unwrap_or_default();
+    let is_in_bare_value = line.split_once('=').is_some_and(|(key, value)| {
+        offset > start + key.len() && !value.trim_start().starts_with(['"', '\'', '[', '{'])
+    });
+    if is_in_bare_value || message.starts_with("invalid type") {
+        return "put the value in quotes, unless it is true, false or a plain number of at most 18 digits";
+    }
+    message
 }
 
 /// Returns the position of a section, or of one of its keys.

@@ -6,7 +6,6 @@ use cells_config::{Config, OWN_URL};
 use cells_http::{Gateway, listener, tls::Tls};
 use cells_telemetry::{Telemetry, ready};
 use cluster::host::Host;
-use std::io;
 use std::sync::Arc;
 
 /// Starts to listen, and fills in the URLs that default to that address. Also returns the node's own URL.
@@ -17,7 +16,7 @@ pub(super) async fn listen(
 ) -> Result<(Gateway, String, Arc<Scrape>), BootError> {
     let address = config.gateway.listen.clone();
     let failed = |error| BootError::Listen(address.clone(), error);
-    let tls = Tls::start(host, &config.gateway).map_err(|error| failed(io::Error::other(error)))?;
+    let tls = Tls::start(host, &config.gateway)?;
     let listener = listener::bind(&address).await.map_err(failed)?;
     let url = ready::url(listener.local_addr().map_err(failed)?);
     let own_url = if tls.is_some() { url.replacen("http", "https", 1) } else { url };

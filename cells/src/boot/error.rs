@@ -16,6 +16,9 @@ pub enum BootError {
     /// Binding the listen address failed.
     #[error("cannot listen on {0}: {1}")]
     Listen(String, io::Error),
+    /// The certificate for clients cannot be used.
+    #[error(transparent)]
+    Tls(#[from] cells_http::tls::TlsError),
     /// The store cannot be opened.
     #[error("cannot open the store: {0}")]
     Store(#[from] cells_store_redb::OpenError),

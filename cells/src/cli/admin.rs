@@ -110,11 +110,8 @@ fn run_offline(cluster: Cluster, json: bool) -> ExitCode {
         eprintln!("waggle: the operator role cannot be combined with --cell or with a node's roles");
         return ExitCode::from(super::exit::USAGE);
     }
-    match cluster.run() {
-        Ok(result) => {
-            println!("{}", format_result(&result, json));
-            ExitCode::SUCCESS
-        }
+    match cluster.run().and_then(|result| super::output::print_line(&format_result(&result, json))) {
+        Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("waggle: {error:#}");
             ExitCode::FAILURE

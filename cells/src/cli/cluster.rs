@@ -104,7 +104,7 @@ impl ClusterQuery {
         };
         let issues = parse::<Troubles>(&result)?.troubles;
         let text = if is_json { result.to_string() } else { self.text(&result, &issues)? };
-        println!("{}", super::terminal::escape_lines(&text));
+        super::output::print_line(&super::terminal::escape_lines(&text))?;
         Ok(if issues.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
 

@@ -17,6 +17,11 @@ pub(super) fn print(bytes: &[u8]) -> anyhow::Result<bool> {
     }
 }
 
+/// Writes a line to stdout.
+pub(super) fn print_line(text: &str) -> anyhow::Result<()> {
+    print(format!("{text}\n").as_bytes()).map(drop)
+}
+
 /// Returns whether an archive's name stands for stdout. Refuses a terminal, and returns the exit code.
 pub(super) fn is_stdout(file: &Path) -> Result<bool, ExitCode> {
     let is_stdout = file.as_os_str() == "-";
@@ -38,9 +43,14 @@ pub(super) fn refuse_stdin(file: &Path) -> Result<(), ExitCode> {
     Err(ExitCode::from(exit::USAGE))
 }
 
-/// Prints a command's summary. It goes to stderr if stdout has an archive.
-pub(super) fn print_summary(text: &str, has_archive: bool) {
-    if has_archive { eprintln!("{text}") } else { println!("{text}") }
+/// Prints a command's summary, and returns the exit code. It goes to stderr if stdout has an archive.
+pub(super) fn print_summary(text: &str, has_archive: bool) -> ExitCode {
+    if has_archive {
+        eprintln!("{text}");
+    } else if let Err(error) = print_line(text) {
+        return fail(&error);
+    }
+    ExitCode::SUCCESS
 }
 
 /// Prints an error with its causes to stderr, and returns the exit code.

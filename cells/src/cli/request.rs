@@ -43,8 +43,10 @@ pub(super) fn parse<T: DeserializeOwned>(result: &Value) -> anyhow::Result<T> {
     })
 }
 
-#[allow(clippy::disallowed_methods)] // a CLI process has no node configuration to read this from
 pub(super) fn default_operator() -> PathBuf {
-    let data = std::env::var(DATA_VARIABLE).ok().and_then(|text| spelling::data_directory(&text));
+    let data = std::env::var_os(DATA_VARIABLE).and_then(|value| match value.into_string() {
+        Ok(text) => spelling::data_directory(&text),
+        Err(path) => Some(path.into()),
+    });
     data.unwrap_or_else(|| "waggle-data".into()).join(cells_operator::SOCKET_FILE)
 }

@@ -15,6 +15,7 @@ use std::{
     panic,
     time::Duration,
 };
+use tracing::level_filters::LevelFilter;
 use tracing_subscriber::{
     EnvFilter, fmt, fmt::MakeWriter, layer::SubscriberExt, registry, util::SubscriberInitExt,
 };
@@ -31,6 +32,9 @@ pub enum TelemetryError {
     /// `log.filter` is invalid.
     #[error("log.filter: {0}")]
     Filter(#[from] tracing_subscriber::filter::ParseError),
+    /// A part of `log.filter` is a word that is no level.
+    #[error("log.filter: expected a level (error, warn, info, debug, trace or off), or TARGET=LEVEL")]
+    NoLevel,
     /// Telemetry is already running in this process.
     #[error("telemetry was started twice in one process")]
     Twice,
@@ -50,6 +54,11 @@ impl Telemetry {
     /// Starts logging and recording metrics, and logs panics. Call it once per process.
     /// The histograms are labelled with the node's cell and region.
     pub fn start(node: &Node, log: &Log) -> Result<Self, TelemetryError> {
+        // The library would take a misspelt level for a target, and log nothing else.
+        let is_valid = |part: &str| part.contains(['=', '[']) || part.trim().parse::<LevelFilter>().is_ok();
+        if !log.filter.split(',').all(is_valid) {
+            return Err(TelemetryError::NoLevel);
+        }
         let filter = EnvFilter::try_new(&log.filter)?;
         // Below this level the library logs every operator connection, and its messages, which contain tokens.
         let filter = filter.add_directive("ractor_cluster=error".parse()?);

@@ -106,8 +106,7 @@ fn report(result: Result<ArchiveSummary, ArchiveError>, json: bool, is_on_stdout
         Ok(summary) => {
             let text =
                 if json { escape(&summary.json().to_string()) } else { escape_lines(&summary.to_string()) };
-            output::print_summary(&text, is_on_stdout);
-            ExitCode::SUCCESS
+            output::print_summary(&text, is_on_stdout)
         }
         Err(error) => {
             eprintln!("waggle: {}", escape(&error.to_string()));

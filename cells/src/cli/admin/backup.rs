@@ -237,6 +237,5 @@ fn report(result: Result<Summary>, done: &str, json: bool, is_on_stdout: bool) -
     } else {
         format!("{done} {} rows and {} stored files", summary.rows, summary.files)
     };
-    output::print_summary(&text, is_on_stdout);
-    ExitCode::SUCCESS
+    output::print_summary(&text, is_on_stdout)
 }

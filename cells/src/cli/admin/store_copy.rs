@@ -31,18 +31,22 @@ pub(super) struct StoreCopy {
 
 impl StoreCopy {
     pub(super) fn run(self, json: bool) -> ExitCode {
-        match self.copy().context("the copy is not complete, and the source is unchanged") {
-            Ok(copied) if json => println!("{}", serde_json::json!(copied)),
-            Ok(Copied { logs, rows, .. }) => {
-                println!("copied and verified {logs} logs with {rows} rows");
-                eprintln!(
-                    "waggle: start the nodes on the target only. File contents were not copied: keep the same \
-                     files.store or files.folder, or move the data directory's folder `files`"
-                );
+        let copied = self.copy().context("the copy is not complete, and the source is unchanged");
+        let printed = copied.and_then(|copied| {
+            if json {
+                return output::print_line(&serde_json::json!(copied).to_string());
             }
-            Err(error) => return output::fail(&error),
-        }
-        ExitCode::SUCCESS
+            output::print_line(&format!(
+                "copied and verified {} logs with {} rows",
+                copied.logs, copied.rows
+            ))?;
+            eprintln!(
+                "waggle: start the nodes on the target only. File contents were not copied: keep the same \
+                 files.store or files.folder, or move the data directory's folder `files`"
+            );
+            Ok(())
+        });
+        printed.map_or_else(|error| output::fail(&error), |()| ExitCode::SUCCESS)
     }
 
     fn copy(self) -> Result<Copied> {
