@@ -108,7 +108,13 @@ test("each way to notify more than five people asks first", async ({ server, vis
   await asks(enter);
   await expect(composer(page)).toHaveText("");
 
-  await act(page, "Hello", "Forward message");
+  // The file and the forward's quote load late, and would move the message from under the pointer.
+  const hello = message(page, "Hello").first();
+  const actByKeyboard = async (action: string) => {
+    await hello.focus();
+    await button(hello, action).press("Enter");
+  };
+  await actByKeyboard("Forward message");
   await keyboard.type(name);
   await enter();
   await keyboard.type("see @here");
@@ -130,8 +136,7 @@ test("each way to notify more than five people asks first", async ({ server, vis
 
   await page.goBack();
   await expect(message(page, "later")).toBeVisible();
-  await message(page, "Hello").first().hover();
-  await button(message(page, "Hello").first(), "Reply in thread").click();
+  await actByKeyboard("Reply in thread");
   const thread = page.getByRole("complementary", { name: "Thread" });
   await thread.getByRole("textbox").fill("quiet @channel!");
   await expect(thread.locator(".mention-note")).toContainText("notifies nobody");
