@@ -159,6 +159,6 @@ impl RunArgs {
 
 /// Looks up an injected bug by name.
 #[cfg(planted)]
-pub fn find_bug(name: &str) -> anyhow::Result<cluster::planted::InjectedBug> {
+pub(super) fn find_bug(name: &str) -> anyhow::Result<cluster::planted::InjectedBug> {
     cluster::planted::InjectedBug::find(name).with_context(|| format!("unknown injected bug {name:?}"))
 }

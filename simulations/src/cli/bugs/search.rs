@@ -77,7 +77,7 @@ struct Trial {
 
 impl Bugs {
     /// Searches for each bug. The exit code is 1 if any bug was not detected.
-    pub fn run(&self) -> anyhow::Result<ExitCode> {
+    pub(crate) fn run(&self) -> anyhow::Result<ExitCode> {
         let trials = self.trials()?;
         println!("{:<28} {:<12} {:>5}  {:<28} description", "bug", "breaks", "seed", "found by");
 
