@@ -174,7 +174,10 @@ impl Node {
 
         let refused = self.cluster.iter().flat_map(|access| access.rpc.on_other_releases());
         let describe = |(peer, release)| {
-            format!("{peer} runs Waggle {release}, which cannot share a cluster with {}", self.me.id)
+            format!(
+                "{peer} runs Waggle {release}, which cannot share a cluster with {}; stop and upgrade the older one",
+                self.me.id
+            )
         };
         issues.add(Topic::Cluster, refused.map(describe));
 
